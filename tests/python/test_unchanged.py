@@ -25,13 +25,13 @@ SCRIPT = unchanged.__file__
 TORCHRUN, GGRUN = [sys.executable, "-m", "torch.distributed.run"], [BIN / "ggrun"]
 ONE_MACHINE = ["--rdzv-backend=c10d", "--rdzv-endpoint=127.0.0.1:0", "--local-addr=127.0.0.1", "--nproc-per-node"]
 MACHINES = ("m0", "m1")
-STAYS = {"fsdp": "FSDP has no replicas", "own_hook": "a communication hook of its own"}
+STAYS = {"own_hook": "a communication hook of its own"}
 RETURNS = {"late_hook": "returning to DDP: the program has a communication hook"}
 # Their weights do not depend on a coded gradient.
 UNAFFECTED = {"lacks_no_update_that_matters", "keeps_adams_second_moment", "never_clears_a_gradient"}
 TWO_BITS = {"GOSSIPGRAD_DDP": "compress", "GOSSIPGRAD_BITS": "2"}
 RELAYED = {"GOSSIPGRAD_SET": "exchange.fragments=2"}
-CASES = [name for name in unchanged.CASES if name not in ("hsdp", "fsdp") or torch.__version__ >= "2.16"]
+CASES = [name for name in unchanged.CASES if name != "hsdp" or torch.__version__ >= "2.16"]
 
 
 def run_all(directory, *commands, **variables):
@@ -48,19 +48,19 @@ def run_all(directory, *commands, **variables):
     assert not list(directory.glob("gossipgrad-*"))
 
 
-def on_one_machine(directory, launcher, *names, processes=2, **variables):
-    run_all(directory, [*launcher, *ONE_MACHINE, processes, SCRIPT, directory / "out.json", *names], **variables)
+def on_one_machine(directory, launcher, *names, processes=2, script=SCRIPT, **variables):
+    run_all(directory, [*launcher, *ONE_MACHINE, processes, script, directory / "out.json", *names], **variables)
     return json.loads((directory / "out.json").read_text())
 
 
-def on_two_machines(directory, mbit, *names, processes=1, **variables):
+def on_two_machines(directory, mbit, *names, processes=1, script=SCRIPT, **variables):
     if reason := why_not():
         pytest.skip(reason)
     with Network(*MACHINES) as network:
         for name in MACHINES if mbit else ():
             network.limit(name, mbit, burst="4k")
         flags = ["--nnodes", 2, "--nproc-per-node", processes, "--master-addr", network.address["m0"]]
-        program = [SCRIPT, directory / "out.json", *names]
+        program = [script, directory / "out.json", *names]
         commands = [[*network.on(name), *GGRUN, *flags, "--node-rank", i, *program] for i, name in enumerate(MACHINES)]
         run_all(directory, *commands, GLOO_SOCKET_IFNAME="eth0", **variables)
     return json.loads((directory / "out.json").read_text())

@@ -24,6 +24,11 @@ class Matrix(NamedTuple):
     columns: int
     is_exact: bool = False
 
+    @property
+    def is_coded(self) -> bool:
+        """A vector is not, since each of its values may have a size of its own, or be a rare row of a table."""
+        return not self.is_exact and min(self.rows, self.columns) > 1 and self.rows * self.columns >= _MIN_CODED_VALUES
+
 
 class Tile(NamedTuple):
     """A rectangle of one matrix. The offset and the stride count values of the buffer."""
@@ -60,10 +65,9 @@ def matrix_of(tensor: Tensor, is_exact: bool = False) -> Matrix:
 
 
 def _tiles_of(matrix: Matrix, offset: int, index: int) -> Iterator[Tile]:
-    rows, columns, is_exact = matrix
+    rows, columns, _ = matrix
     count = rows * columns
-    # Each value of a vector may have a size of its own, or be a rare row of a table.
-    if is_exact or min(rows, columns) == 1 or count < _MIN_CODED_VALUES:
+    if not matrix.is_coded:
         rows = 0
     for row in range(0, rows, MAX_SIDE):
         for column in range(0, columns, MAX_SIDE):

@@ -10,7 +10,6 @@ from typing import Any
 import torch
 
 from .models import Wrapped
-from .ranks import collectives_so_far
 from .timing import Moment, StepTimer
 
 
@@ -40,7 +39,7 @@ class BackwardPasses:
 
     def reach(self, model: Wrapped) -> None:
         if model not in self._collectives:
-            self._collectives[model] = collectives_so_far(model.copies.group)
+            self._collectives[model] = model.reductions()
             model.has_coded = False
             if model not in self._accumulating:
                 self._accumulating.add(model)
@@ -54,7 +53,7 @@ class BackwardPasses:
 
     def _reduced(self) -> list[Wrapped]:
         counts = self._collectives.items()
-        return [model for model, count in counts if model.has_coded or collectives_so_far(model.copies.group) != count]
+        return [model for model, count in counts if model.has_coded or model.reductions() != count]
 
     def _computed(self) -> None:
         """DDP has queued its own wait behind this call, so what is queued here runs after that."""

@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import atexit
 import functools
-import gc
 import os
 import sys
 import weakref
@@ -22,12 +21,24 @@ from .._base.wrapping import wrap
 from .._coded import clipping
 from .._session import connection
 from . import optimizers, ranks, resume, setting
+from .fsdp import layers
+from .fsdp.model import FsdpModel
 from .models import DdpModel, HsdpModel, Wrapped, eager
 from .setting import say
 from .training import Training
 from .workers import Workers
 
 _UNSERVED_STEPS = 4  # of optimizers, before a program without DDP is told
+
+
+def _why_unserved(optimizer: Any) -> str:
+    reason = "neither DistributedDataParallel nor FSDP2 averages its gradients"
+    marks = "_is_flat_param", "_fsdp_flattened"
+    if any(hasattr(each, mark) for each in optimizers.trained(optimizer) for mark in marks):
+        return f"{reason}. Switch from FSDP1 to FSDP2: fully_shard(), or fsdp_version: 2 in Accelerate"
+    if getattr(sys.modules.get("deepspeed.comm.comm"), "cdb", None):
+        return f"{reason}. Switch from DeepSpeed to FSDP2 (for ZeRO-2 and 3), or to DDP with ZeroRedundancyOptimizer"
+    return f"{reason}. For collectives of your own on gradients, call those of gossipgrad.distributed"
 
 
 class _Hooks:
@@ -43,7 +54,7 @@ class _Hooks:
     def _is_active(self) -> bool:
         return dist.is_initialized() and self._world() is dist.group.WORLD and not connection.has_joined()
 
-    def _notice(self, wrapper: Any, kind: type[DdpModel | HsdpModel]) -> None:
+    def _notice(self, wrapper: Any, kind: type[DdpModel | HsdpModel | FsdpModel]) -> None:
         if wrapper in self._seen or not dist.is_initialized() or dist.get_world_size() == 1:
             return
         if self._world() is not dist.group.WORLD:
@@ -54,7 +65,9 @@ class _Hooks:
         try:
             self._models[wrapper] = model = kind(wrapper, self._training.timer)
         except (AttributeError, IndexError, TypeError) as error:
-            return say(f"staying on DDP: this model or torch {torch.__version__} is not supported ({error!r})")
+            return say(
+                f"staying on {kind.method}: this model or torch {torch.__version__} is not supported ({error!r})"
+            )
         weakref.finalize(wrapper, model.release).atexit = False
         ranks.announce()
 
@@ -110,7 +123,7 @@ class _Hooks:
             # Before the program's own hooks, which may clear the gradients or save the state.
             hook = optimizer.register_step_post_hook(eager(self._after_step))
             hook.hooks_dict_ref().move_to_end(hook.id, last=False)
-        self._training.use.optimizers.add(optimizer)
+        self._training.before_step(optimizer)
 
     def _after_step(self, optimizer: Any, *_: object) -> None:
         if self._is_active():
@@ -121,20 +134,19 @@ class _Hooks:
                 return
             self._unserved_steps += 1
             if self._unserved_steps == _UNSERVED_STEPS:
-                say("leaving this training as it is: neither DistributedDataParallel nor FSDP2 averages its gradients")
+                say(f"leaving this training as it is: {_why_unserved(optimizer)}")
 
     def _look_for_fsdp(self, optimizer: Any) -> None:
-        """fully_shard() has no hook that would announce a model."""
-        if optimizer in self._searched or not any(map(is_sharded, optimizers.trained(optimizer)[:1])):
+        if optimizer in self._searched:
             return
         self._searched.add(optimizer)
-        kind, first = (
-            getattr(sys.modules.get("torch.distributed.fsdp"), "FSDPModule", ()),
-            optimizers.trained(optimizer)[0],
-        )
-        for root in (each for each in gc.get_objects() if issubclass(type(each), kind)):
-            if root._get_fsdp_state()._is_root and root not in self._seen and id(first) in map(id, root.parameters()):
-                self._notice(root, HsdpModel)
+        known = {id(each) for model in self._models.values() for each in model.parameters}
+        wanted = [id(each) for each in optimizers.trained(optimizer) if is_sharded(each) and id(each) not in known]
+        roots = layers.find_roots() if wanted else []
+        root_of = {id(each): root for root in roots for each in layers.sharded_parameters(root)}
+        for root in (root_of[each] for each in wanted if each in root_of):  # This order is the same on all ranks.
+            if root not in self._seen:
+                self._notice(root, HsdpModel if layers.has_replicas(root) else FsdpModel)
                 root.register_forward_pre_hook(_before_forward, prepend=True)
 
     def norm_growth(self, gradients: list[torch.Tensor]) -> float:
@@ -175,6 +187,7 @@ def install() -> None:
     if setting.mode() == "off" or not dist.is_available():
         return
     setting.fixed_bits()  # An invalid value ends the program at its start.
+    setting.copy_place()
     wrap(DistributedDataParallel, "__init__", _hooks.construct)
     wrap(DistributedDataParallel, "forward", _forward)
     wrap(DistributedDataParallel, "register_comm_hook", _hooks.register_comm_hook)

@@ -38,7 +38,7 @@ def find_replicas(ranks: Ranks, shard_group: list[int] | None, is_forced: bool) 
     if shard_group is not None:
         replicas = [group for rank, (_, group) in enumerate(found) if group[0] == rank]
         if any(len({found[rank][0] for rank in replica}) > 1 for replica in replicas):
-            raise Unavailable("FSDP shards the model across machines")
+            raise Unavailable("a replica of HSDP spans machines: shard inside each machine, or over all ranks")
     if is_job() and replicas != machines:
         raise Unavailable("each worker must hold one whole replica, with equally many processes")
     return replicas

@@ -23,11 +23,15 @@ from torch.utils._pytree import tree_leaves
 
 from .._base.dtensor import is_fsdp, is_sharded, reshard
 from .._coded.tiles import Matrix, matrix_of
-from .ranks import Ranks, is_known
-from .reducer import Bucket, Reducer
+from . import resume
+from .compressor import Bucket, Compressor
+from .layout import find_replicas
+from .ranks import Ranks, collectives_so_far, is_known
+from .reducer import Reducer
 from .timing import StepTimer
 from .tuner import DDP_BITS
 
+_CODEC_VALUE_SECONDS = {"cpu": 10e-9, "cuda": 0.1e-9}  # The figure for a GPU is an estimate.
 _UNSERVED_OPTIONS = (
     "_use_python_reducer",
     "_delay_all_reduce_params",
@@ -44,13 +48,22 @@ def eager(function: Callable[..., Any]) -> Any:
 class Wrapped:
     """A model whose gradients torch averages. It passes them to a Reducer while that has a width."""
 
+    method = "DDP"  # What runs without compression.
+    recodes_sums = True  # A gradient that accumulates over several reductions is coded in each.
     _serials = itertools.count()
 
-    def __init__(self, module: nn.Module, parameters: list[Tensor], group: Any, timer: StepTimer) -> None:
+    def __init__(
+        self,
+        module: nn.Module,
+        parameters: list[Tensor],
+        group: Any,
+        timer: StepTimer,
+        device: torch.device | None = None,
+    ) -> None:
         self.parameters = parameters  # Empty once the program has dropped the model.
         self.serial = -1  # Equal on all ranks, once it has trained.
         self.created = time.monotonic_ns()
-        self.ranks = Ranks(group, parameters[0].device)
+        self.ranks = Ranks(group, device or parameters[0].device)
         self.copies = self.ranks  # The ranks that hold the same values as this one.
         self.shard_group: list[int] | None = None  # The ranks of this replica, if it is sharded.
         self.value_count = sum(each.numel() for each in parameters)  # Of one replica.
@@ -60,7 +73,7 @@ class Wrapped:
         self.exact: set[int] = set()  # The indices of the parameters that travel without noise.
         self._timer = timer
         self._reducer: Reducer | None = None
-        self._buckets: dict[int, tuple[object, Bucket]] = {}  # Each with what it was made for.
+        self._buckets: dict[int, tuple[object, Bucket[Any]]] = {}  # Each with what it was made for.
         self._on_backward: Callable[[Wrapped], None] | None = None
 
     def number(self) -> None:
@@ -83,6 +96,34 @@ class Wrapped:
             return "the backward pass runs under compiled autograd"
         return ""
 
+    def find_replicas(self, is_forced: bool) -> list[list[int]]:
+        """Returns the ranks of each machine. Every rank must call this, and all may raise Unavailable."""
+        return find_replicas(self.ranks, self.shard_group, is_forced)
+
+    def new_compressor(self, replicas: list[list[int]]) -> Compressor:
+        return Reducer(self.ranks, replicas, self.shard_group is not None)
+
+    def codec_seconds(self, machine_ranks: int) -> float:
+        """Returns a first forecast of what the codec adds to a step."""
+        return self.value_count / machine_ranks * _CODEC_VALUE_SECONDS[self.ranks.device.type]
+
+    def reductions(self) -> int:
+        """Returns a number that changes when torch averages gradients."""
+        return collectives_so_far(self.copies.group)
+
+    def equalize_loaded(self) -> None:
+        resume.equalize_loaded(self.copies, self.parameters)
+
+    def before_update(self, optimizer: Any) -> None:
+        """Runs before the step of any optimizer."""
+
+    def after_update(self, optimizer: Any) -> None:
+        """Runs after the step of any optimizer."""
+
+    def remark(self) -> str:
+        """Returns what to add to the line with the measured step time."""
+        return ""
+
     def watch(self, on_backward: Callable[[Wrapped], None] | None) -> None:
         """It is called at least once in each backward pass, before the first all-reduce."""
         self._on_backward = on_backward
@@ -92,6 +133,11 @@ class Wrapped:
             self.has_coded = False
         elif self._on_backward:
             self._on_backward(self)
+
+    def _after_forward(self, _module: object, _inputs: object, output: object) -> None:
+        for leaf in tree_leaves(output) if self._on_backward else ():
+            if getattr(leaf, "grad_fn", None):
+                leaf.register_hook(self._in_backward)
 
     def release(self) -> None:
         self.watch(None)
@@ -109,8 +155,8 @@ class Wrapped:
         """Returns the indices of the parameters that noise would harm, as far as this rank can tell."""
         return []
 
-    def attach(self, reducer: Reducer, exact: set[int]) -> None:
-        """Every rank must call this between the same two backward passes."""
+    def attach(self, reducer: Any, exact: set[int]) -> None:
+        """Takes what new_compressor() has made. Every rank must call this between the same two backward passes."""
         if reducer is not self._reducer or exact != self.exact:
             self._buckets = {}
         self._reducer = reducer
@@ -197,7 +243,7 @@ class DdpModel(Wrapped):
             if each._backward_hooks or each._post_accumulate_grad_hooks or id(each) in growing
         ]
 
-    def attach(self, reducer: Reducer, exact: set[int]) -> None:
+    def attach(self, reducer: Any, exact: set[int]) -> None:
         super().attach(reducer, exact)
         if not self.is_hooked and (ddp := self._ddp()) is not None:
             # What register_comm_hook() does, without the entry that a pickled DDP would keep.
@@ -249,11 +295,6 @@ class HsdpModel(Wrapped):
     def obstacle(self) -> str:
         return self._obstacle or super().obstacle()
 
-    def _after_forward(self, _module: object, _inputs: object, output: object) -> None:
-        for leaf in tree_leaves(output) if self._on_backward else ():
-            if getattr(leaf, "grad_fn", None):
-                leaf.register_hook(self._in_backward)
-
     def _take_gradients(self, take: Any, group: Any) -> Any:
         """FSDP's hook gets only a flat buffer, which lacks the parameters that the pass has not used."""
         taken = take(group)
@@ -284,7 +325,7 @@ def _hsdp_obstacle(layers: list[Any], parameters: list[Any]) -> str:
     for each in parameters:
         is_hybrid = is_sharded(each) and [place.is_replicate() for place in each.placements] == [True, False]
         if not is_hybrid or each.device_mesh != parameters[0].device_mesh or each.device_mesh.size(0) == 1:
-            return "FSDP has no replicas: only a mesh of the shape (machines, GPUs of each) can be compressed"
+            return "with replicas, only a mesh of the shape (machines, GPUs of each) can be compressed"
         if each.device_mesh.size() < dist.get_world_size() or each.device.type != each.device_mesh.device_type:
             return "FSDP's mesh has only some of the ranks, or its parameters are offloaded"
     if not hasattr(layers[0], "set_custom_all_reduce"):

@@ -18,29 +18,16 @@ import torch
 import torch.distributed as dist
 from torch import Tensor
 
-from .._coded.kernels import check, kernels_for
 from .._coded.mean import CodedMean, Place
-from .._coded.noise import Noise
 from .._coded.tiles import Matrix
-from .memory import FeedbackBudget
+from .compressor import MAX_FEEDBACK_BITS, Bucket, Compressor
 from .ranks import Ranks
 from .relay import Relay
-from .setting import Unavailable, say
+from .setting import say
 from .transport import GroupTransport, new_group
-from .tuner import DDP_BITS
 from .worker_link import WorkerLink
 
 _THREADS = 2  # One bucket is on the link while the next is coded.
-_MAX_FEEDBACK_BITS = 4  # With more, the noise is too small to be worth the memory.
-_NCCL_BYTES = 1 << 30  # NCCL allocates its communicators outside torch's cache.
-
-
-@dataclasses.dataclass(eq=False)
-class Bucket:
-    """The state of one bucket at one width. Its model owns it."""
-
-    parameters: list[weakref.ref[Tensor]]
-    mean: CodedMean
 
 
 @dataclasses.dataclass
@@ -55,41 +42,21 @@ class _Call:
     messages: Tensor | None = None  # Of the first hop. They are kept for another try if a worker fails.
 
 
-class Reducer:
-    """Every rank must make the same calls in the same order. `bits` may change between two backward passes."""
+class Reducer(Compressor):
+    """Averages the buckets of DDP and HSDP."""
 
     def __init__(self, ranks: Ranks, replicas: list[list[int]], is_sharded: bool) -> None:
-        """Raises Unavailable on all ranks if a GPU has no room for the communicators."""
-        self.ranks = ranks
-        self.replicas = replicas
-        self.bits = DDP_BITS
-        self.relay: Relay | None = None
-        self.has_lost_relay = False
-        self.budget = FeedbackBudget(ranks.device)
-
+        super().__init__(ranks, replicas)
         machine = next(index for index, replica in enumerate(replicas) if ranks.rank in replica)
         self._place = Place(machine, len(replicas))
         if not is_sharded:
             self._place = Place(machine, len(replicas), replicas[machine].index(ranks.rank), len(replicas[machine]))
-        self._stream: Any = None
-        if ranks.device.type == "cuda":
-            self._stream = torch.cuda.Stream(ranks.device, priority=-1)  # type: ignore[no-untyped-call]
-            ranks.everywhere(self._make_room)
         self._has_nccl = self._stream is not None and "nccl" in dist.get_backend_config(ranks.group)
         self._machine_group = None if is_sharded else new_group(ranks, replicas)
         self._host_group: Any = None
         self._transports = [GroupTransport(ranks, replicas) for _ in range(1 if self._has_nccl else _THREADS)]
         self._threads = [ThreadPoolExecutor(1, "gossipgrad-reducer") for _ in self._transports]
-        self._serial = 0
-        self._sent_messages = 0
-        self._sent_bytes = 0
         self._calls: list[_Call] = []
-        self._measured: dict[Bucket, None] = {}  # Those that have run since the last review, in that order.
-
-    def _make_room(self) -> None:
-        torch.cuda.empty_cache()
-        if torch.cuda.mem_get_info(self.ranks.device)[0] < _NCCL_BYTES:
-            raise Unavailable(f"{self.ranks.device} has less than 1 GB of free memory")
 
     @property
     def blocks_host(self) -> bool:
@@ -102,13 +69,13 @@ class Reducer:
     def plan_feedback(self, values: int) -> None:
         """Decides on this rank alone whether a model of so many values gets feedback."""
         hops = 1 + (self._place.machines > 2) / self._place.machines
-        self.budget.request(2 * hops * values / len(self.replicas[0]) * (self.bits <= _MAX_FEEDBACK_BITS))
+        self.budget.request(2 * hops * values / len(self.replicas[0]) * (self.bits <= MAX_FEEDBACK_BITS))
 
-    def new_bucket(self, parameters: Sequence[Tensor], matrices: Sequence[Matrix]) -> Bucket:
+    def new_bucket(self, parameters: Sequence[Tensor], matrices: Sequence[Matrix]) -> Bucket[CodedMean]:
         mean = CodedMean(matrices, self.bits, self._place, self.ranks.device)
         return Bucket([weakref.ref(each) for each in parameters], mean)
 
-    def start(self, bucket: Bucket, values: Tensor) -> None:
+    def start(self, bucket: Bucket[CodedMean], values: Tensor) -> None:
         """Begins to replace the values by their mean over all ranks. They are not to be touched before `finish`."""
         try:
             bucket.mean.set_feedback(self.budget.granted_bytes > 0)
@@ -174,46 +141,3 @@ class Reducer:
                 self._run(call, self._transports[0])
         if self._stream is not None:
             torch.cuda.current_stream(self.ranks.device).wait_stream(self._stream)
-
-    def take_traffic(self) -> tuple[int, int]:
-        """Returns the messages and bytes that this machine has sent through torch since the last call."""
-        traffic = self._sent_messages, self._sent_bytes
-        self._sent_messages = 0
-        self._sent_bytes = 0
-        return traffic
-
-    def restart(self) -> None:
-        """Returns to DDP's all-reduce. The random signs begin again, so a result does not depend on earlier models."""
-        self.bits = DDP_BITS
-        self._serial = 0
-        self._measured.clear()
-
-    def measure_noise(self, noise: Noise) -> float:
-        """Records the noise of the buckets that have run since the last call, and returns its share of all squares."""
-        buckets = list(self._measured)
-        self._measured.clear()
-        if not buckets:
-            return 0.0
-        own = [row for bucket in buckets for row in bucket.mean.take_squares()]
-        sums = torch.tensor(own, dtype=torch.float64, device=self.ranks.device)
-        dist.all_reduce(sums, group=self.ranks.group)
-        rows = sums.tolist()
-        for reference, row in zip((each for bucket in buckets for each in bucket.parameters), rows):
-            if (parameter := reference()) is not None:
-                noise.record(parameter, *row)
-        squares, noise_squares = map(sum, zip(*rows))
-        return float(noise_squares / squares) if squares > 0 else 0.0
-
-
-_checked: set[tuple[torch.device, torch.dtype, int]] = set()
-
-
-def check_kernels(device: torch.device, dtypes: set[torch.dtype], bits: int) -> None:
-    """Raises Unavailable unless this rank's kernels agree with the reference. Each variant is checked once."""
-    for dtype in dtypes:
-        if (device, dtype, bits) not in _checked:
-            try:
-                check(kernels_for(device), device, dtype, bits)
-            except Exception as error:  # A missing library, Triton's compiler and the driver all have their own.
-                raise Unavailable(f"the codec has failed its self-test on {device}: {error}") from error
-            _checked.add((device, dtype, bits))

@@ -80,7 +80,8 @@ def with_probed_waits(steps: list[Step], model: Wrapped) -> list[Step]:
 class BitsFloor:
     """Finds the fewest bits that a program bears. A limit that noise itself has caused holds for good."""
 
-    def __init__(self) -> None:
+    def __init__(self, recodes_sums: bool = True) -> None:
+        self._recodes_sums = recodes_sums
         self._lasting = 1
         self._noisy_reviews = 0
         self._reports: list[Report] = []
@@ -98,7 +99,8 @@ class BitsFloor:
         passes, updates = self._count(report)
         # The program skips steps by a rule of its own, or accumulates without no_sync(), which codes a sum again.
         if passes > _MAX_PASSES_PER_UPDATE * updates:
-            floor = max(floor, 8 if passes > _MAX_RECODINGS * max(updates, 1) else UNCORRECTED_BITS)
+            recodes_often = self._recodes_sums and passes > _MAX_RECODINGS * max(updates, 1)
+            floor = max(floor, 8 if recodes_often else UNCORRECTED_BITS)
             if bits < UNCORRECTED_BITS and passes >= _MIN_PASSES:
                 self._lasting = max(self._lasting, UNCORRECTED_BITS)
         # The noise follows each machine's gradient, so it is large where those cancel out.

@@ -12,6 +12,7 @@ from .._base.errors import LaunchError
 from .._coded.tiles import WIDTHS
 
 VARIABLE = "GOSSIPGRAD_DDP"
+COPY_VARIABLE = "GOSSIPGRAD_WEIGHT_COPY"
 _MODES = {"auto": ("", "auto", "1", "true", "on"), "compress": ("compress",), "off": ("off", "0", "false")}
 last_said: list[str] = []
 
@@ -36,6 +37,15 @@ def fixed_bits() -> int | None:
     if given.strip() not in map(str, WIDTHS):
         raise LaunchError(f"GOSSIPGRAD_BITS must be 1, 2, 4, 8 or auto, not {given!r}")
     return int(given)
+
+
+def copy_place() -> str:
+    """Returns where the user wants the copy of FSDP's weights."""
+    given = os.environ.get(COPY_VARIABLE, "")
+    place = given.strip().lower() or "auto"
+    if place not in ("auto", "device", "host", "off"):
+        raise LaunchError(f"{COPY_VARIABLE} must be auto, device, host or off, not {given!r}")
+    return place
 
 
 def wants_relay() -> bool:

@@ -12,12 +12,14 @@ import torch
 
 from .tuner import Step
 
+_MAX_WAITS = 100_000  # In a step. A program may run forward passes without end.
+
 
 class Moment:
     """The time at which a device has done the work that its current stream has so far."""
 
     def __init__(self, device: torch.device) -> None:
-        self._host_seconds = time.monotonic()
+        self.host_seconds = time.monotonic()
         self._event: Any = None
         if device.type == "cuda":
             self._event = torch.cuda.Event(enable_timing=True)  # type: ignore[no-untyped-call]
@@ -25,7 +27,7 @@ class Moment:
 
     def seconds_since(self, earlier: Moment) -> float:
         if self._event is None or earlier._event is None:
-            return self._host_seconds - earlier._host_seconds
+            return self.host_seconds - earlier.host_seconds
         earlier._event.synchronize()
         self._event.synchronize()
         return float(earlier._event.elapsed_time(self._event)) / 1000
@@ -50,6 +52,10 @@ class StepTimer:
         return Moment(self._device)
 
     def add_wait(self, since: Moment) -> None:
+        """The wait replaces those that lie within it."""
+        while self._waits and self._waits[-1][0].host_seconds >= since.host_seconds:
+            self._waits.pop()
+        del self._waits[_MAX_WAITS:]
         self._waits.append((since, self.now()))
 
     @contextlib.contextmanager

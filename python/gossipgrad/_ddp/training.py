@@ -18,27 +18,24 @@ from torch.distributed.constants import default_pg_timeout
 from .._coded.noise import Noise
 from .._coded.tiles import WIDTHS
 from .._protocol.logged_numbers import number
-from . import resume, review
+from . import review
 from .backward import BackwardPasses
-from .layout import find_replicas
+from .compressor import Compressor, check_kernels
 from .models import Wrapped
 from .optimizers import GradientUse, trained
 from .ranks import absent
-from .reducer import Reducer, check_kernels
 from .setting import VARIABLE, Unavailable, fixed_bits, mode, say, wants_relay
 from .status import Status
 from .timing import StepTimer
 from .tuner import DDP_BITS, Tuner
 from .workers import Workers
 
-# The first forecast of what the codec adds to a step, and for each value. The figure for a GPU is an estimate.
-_CODEC_STEP_SECONDS = 0.004
-_CODEC_VALUE_SECONDS = {"cpu": 10e-9, "cuda": 0.1e-9}
+_CODEC_STEP_SECONDS = 0.004  # The first forecast of what the codec adds to a step of any size.
 
 
 def _kind(model: Wrapped) -> tuple[object, ...]:
-    """Models of one kind can share a Reducer."""
-    return model.ranks.device, tuple(model.shard_group or ())
+    """Models of one kind can share a Compressor."""
+    return model.method, model.ranks.device, tuple(model.shard_group or ())
 
 
 class Training:
@@ -52,8 +49,8 @@ class Training:
         self._passes = BackwardPasses(self.timer, self.end_backward)
         self._status = Status()
         self._models = weakref.WeakSet[Wrapped]()  # Each rank frees one at another time.
-        self._reducers: dict[object, Reducer] = {}  # They are kept, because torch never frees their groups.
-        self._reducer: Reducer | None = None  # The one that the workers are connected to.
+        self._reducers: dict[object, Compressor] = {}  # They are kept, because torch never frees their groups.
+        self._reducer: Compressor | None = None  # The one that the workers are connected to.
         self._tuner: Tuner | None = None  # None while there are no reviews.
         self._noise = Noise()
         self._passes_since_change = 0
@@ -86,7 +83,14 @@ class Training:
         except Unavailable as error:
             self.give_up(str(error))
 
+    def before_step(self, optimizer: Any) -> None:
+        self.use.optimizers.add(optimizer)
+        for model in self._models:
+            model.before_update(optimizer)
+
     def after_step(self, optimizer: Any) -> None:
+        for model in self._models:
+            model.after_update(optimizer)
         self._noise.correct_adam(optimizer, self._coded())
         if self._tuner is None:
             self._noise = Noise()
@@ -139,25 +143,27 @@ class Training:
             model.watch(self._passes.reach)  # A rank that has joined may have had no forward pass.
         self.has_begun = True
         self._models.update(new)
-        self._status = Status()
+        self._status = Status(first.method)
         self._return_to_ddp()
         self._workers.join_job(first.ranks.device, first.ranks.timeout)
         if others := absent():
             speaker = min(set(range(first.ranks.size)).difference(others))
-            say(f"staying on DDP: rank {others[0]} was started without ggrun, or with {VARIABLE}=off", speaker)
+            say(
+                f"staying on {first.method}: rank {others[0]} was started without ggrun, or with {VARIABLE}=off",
+                speaker,
+            )
             return self._stop()
         for model in new:
-            resume.equalize_loaded(model.copies, model.parameters)
+            model.equalize_loaded()
         modes, widths, relays = zip(*first.ranks.gather((mode(), fixed_bits(), wants_relay())))
         self._is_forced = "compress" in modes
         self._fixed_bits = max(filter(None, widths), default=None)
         self._relays = any(relays)
         self._kind = _kind(first)
-        self._replicas = find_replicas(first.ranks, first.shard_group, self._is_forced)
-        values = sum(model.value_count for model in reduced) / len(self._replicas[0])
-        codec_seconds = _CODEC_STEP_SECONDS + values * _CODEC_VALUE_SECONDS[first.ranks.device.type]
+        self._replicas = first.find_replicas(self._is_forced)
+        codec_seconds = _CODEC_STEP_SECONDS + sum(model.codec_seconds(len(self._replicas[0])) for model in reduced)
         self._tuner = Tuner(8 * max(dtype.itemsize for dtype in first.dtypes), codec_seconds)
-        self._floor = review.BitsFloor()
+        self._floor = review.BitsFloor(first.recodes_sums)
         self._restart_window(first.ranks.device)
 
     def _restart_window(self, device: torch.device) -> None:
@@ -205,27 +211,27 @@ class Training:
         if tuner.bits == DDP_BITS:
             return self._status.on_ddp(tuner, allowed == [DDP_BITS], has_lasted)
         reducer = self._compress(tuner.bits, models, report.exact)
-        self._status.compressing(tuner, self._is_forced, has_lasted, reducer.budget.granted_bytes)
+        self._status.compressing(tuner, self._is_forced, has_lasted, reducer.budget.granted_bytes, models[0].remark())
         if reducer is not self._reducer or reducer.has_lost_relay or report.has_lost_worker:
             reducer.has_lost_relay = False
             self._workers.connect(reducer, self._relays, is_retry=reducer is self._reducer)
             self._reducer = reducer
 
-    def _compress(self, bits: int, models: list[Wrapped], exact: list[list[int]]) -> Reducer:
+    def _compress(self, bits: int, models: list[Wrapped], exact: list[list[int]]) -> Compressor:
         first = models[0]
         if self._passes_since_change == 0 or not all(model.is_attached for model in models):
             dtypes = {dtype for model in [*models, *self._models] for dtype in model.dtypes}
             first.ranks.everywhere(lambda: check_kernels(first.ranks.device, dtypes, bits))
         if self._kind not in self._reducers:
-            self._reducers[self._kind] = Reducer(first.ranks, self._replicas, first.shard_group is not None)
+            self._reducers[self._kind] = first.new_compressor(self._replicas)
         reducer = self._reducers[self._kind]
         reducer.bits = bits
-        reducer.plan_feedback(self._value_count)
         for model, indices in zip(models, exact):
             if new := set(indices) - model.exact:
                 late = f", after up to {review.INTERVAL} steps with noise" if model.is_attached else ""
                 say(f"sending {len(new)} of the gradients exactly{late}: they have a hook, or nothing clears them")
             model.attach(reducer, model.exact | new)
+        reducer.plan_feedback(self._value_count)
         return reducer
 
     def _report_step(self, rate: object) -> None:

@@ -8,6 +8,7 @@ from datetime import timedelta
 import torch
 
 from .._protocol.messages import Request
+from .compressor import Compressor
 from .daemons import Daemons
 from .reducer import Reducer
 from .setting import Unavailable, is_job, say
@@ -37,7 +38,7 @@ class Workers:
         if self._link:
             self._link.report(keys)
 
-    def connect(self, reducer: Reducer, relays: bool, is_retry: bool) -> None:
+    def connect(self, reducer: Compressor, relays: bool, is_retry: bool) -> None:
         """Starts the daemons if need be. Every rank must call this. If they fail, training continues."""
         self._starts = self._starts + 1 if is_retry else 1
         reducer.relay = None
@@ -47,7 +48,7 @@ class Workers:
         try:
             if not is_job():
                 self._start_daemons(reducer, relays)
-            if relays:
+            if relays and isinstance(reducer, Reducer):
                 if sum(reducer.ranks.gather(self._link is not None)) != len(reducer.replicas):
                     raise Unavailable("an earlier process of this command has taken the link to gg-worker")
                 reducer.open_relay(self._link)
@@ -58,7 +59,7 @@ class Workers:
         if self._daemons.how_to_watch:
             say(f"watch it at {self._daemons.how_to_watch}")
 
-    def _start_daemons(self, reducer: Reducer, relays: bool) -> None:
+    def _start_daemons(self, reducer: Compressor, relays: bool) -> None:
         ranks = reducer.ranks
         self._daemons.start(ranks, reducer.replicas)
         if relays:

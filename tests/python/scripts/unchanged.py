@@ -444,13 +444,6 @@ def hsdp():
 
 
 @case
-def fsdp():
-    from torch.distributed.fsdp import fully_shard
-
-    return Run(wrap=fully_shard, mesh=dist.init_device_mesh("cpu", (dist.get_world_size(),))).train(steps=5)
-
-
-@case
 def zero():
     from torch.distributed.optim import ZeroRedundancyOptimizer
 
@@ -633,13 +626,14 @@ def padded():
     return run.train(lambda: [time.sleep(0.05), run.step()], int(os.environ.get("STEPS", 40)))
 
 
-if __name__ == "__main__":
+def run_cases(cases):
     dist.init_process_group("gloo")
     results = {}
-    for name in sys.argv[2:] or CASES:
+    for function in cases:
+        name = function.__name__
         torch.manual_seed(0)
         with contextlib.redirect_stderr(io.StringIO()) as said:
-            run = globals()[name]()
+            run = function()
         figures = [None] * dist.get_world_size()
         dist.all_gather_object(figures, run.figure())
         weights = zlib.crc32(run.weights().numpy())
@@ -653,3 +647,7 @@ if __name__ == "__main__":
     # Torch 2.4 deadlocks if a group ends while its thread waits for the GIL to free the last collective's tensors.
     time.sleep(0.2)
     dist.destroy_process_group()
+
+
+if __name__ == "__main__":
+    run_cases([globals()[name] for name in sys.argv[2:] or CASES])

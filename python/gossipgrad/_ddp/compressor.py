@@ -1,0 +1,109 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the coded collectives of DDP and FSDP share: the present width, and the accounts of traffic and noise."""
+
+from __future__ import annotations
+
+import abc
+import dataclasses
+import weakref
+from typing import Any, Generic, TypeVar
+
+import torch
+import torch.distributed as dist
+from torch import Tensor
+
+from .._coded.kernels import check, kernels_for
+from .._coded.mean import CodedMean
+from .._coded.noise import Noise
+from .._coded.shards import CodedScatter
+from .memory import FeedbackBudget
+from .ranks import Ranks
+from .relay import Relay
+from .setting import Unavailable
+from .tuner import DDP_BITS
+
+MAX_FEEDBACK_BITS = 4  # With more, the noise is too small to be worth the memory.
+_NCCL_BYTES = 1 << 30  # NCCL allocates its communicators outside torch's cache.
+
+_Mean = TypeVar("_Mean", CodedMean, CodedScatter)
+
+
+@dataclasses.dataclass(eq=False)
+class Bucket(Generic[_Mean]):
+    """The state of one bucket at one width. Its model owns it."""
+
+    parameters: list[weakref.ref[Tensor]]
+    mean: _Mean
+
+
+class Compressor(abc.ABC):
+    """Every rank must make the same calls in the same order. `bits` may change between two backward passes."""
+
+    def __init__(self, ranks: Ranks, replicas: list[list[int]]) -> None:
+        """Raises Unavailable on all ranks if a GPU has no room for the communicators."""
+        self.ranks = ranks
+        self.replicas = replicas
+        self.bits = DDP_BITS
+        self.relay: Relay | None = None
+        self.has_lost_relay = False
+        self.budget = FeedbackBudget(ranks.device)
+        self._stream: Any = None
+        if ranks.device.type == "cuda":
+            self._stream = torch.cuda.Stream(ranks.device, priority=-1)  # type: ignore[no-untyped-call]
+            ranks.everywhere(self._make_room)
+        self._serial = 0
+        self._sent_messages = 0
+        self._sent_bytes = 0
+        self._measured: dict[Bucket[Any], None] = {}  # Those that have run since the last review, in that order.
+
+    def _make_room(self) -> None:
+        torch.cuda.empty_cache()
+        if torch.cuda.mem_get_info(self.ranks.device)[0] < _NCCL_BYTES:
+            raise Unavailable(f"{self.ranks.device} has less than 1 GB of free memory")
+
+    @abc.abstractmethod
+    def plan_feedback(self, values: int) -> None:
+        """Decides whether a model of so many values gets feedback."""
+
+    def take_traffic(self) -> tuple[int, int]:
+        """Returns the messages and bytes that this machine has sent through torch since the last call."""
+        traffic = self._sent_messages, self._sent_bytes
+        self._sent_messages = 0
+        self._sent_bytes = 0
+        return traffic
+
+    def restart(self) -> None:
+        """Returns to DDP's all-reduce. The random signs begin again, so a result does not depend on earlier models."""
+        self.bits = DDP_BITS
+        self._serial = 0
+        self._measured.clear()
+
+    def measure_noise(self, noise: Noise) -> float:
+        """Records the noise of the buckets that have run since the last call, and returns its share of all squares."""
+        buckets = list(self._measured)
+        self._measured.clear()
+        if not buckets:
+            return 0.0
+        own = [row for bucket in buckets for row in bucket.mean.take_squares()]
+        sums = torch.tensor(own, dtype=torch.float64, device=self.ranks.device)
+        dist.all_reduce(sums, group=self.ranks.group)
+        rows = sums.tolist()
+        for reference, row in zip((each for bucket in buckets for each in bucket.parameters), rows):
+            if (parameter := reference()) is not None:
+                noise.record(parameter, *row)
+        squares, noise_squares = map(sum, zip(*rows))
+        return float(noise_squares / squares) if squares > 0 else 0.0
+
+
+_checked: set[tuple[torch.device, torch.dtype, int]] = set()
+
+
+def check_kernels(device: torch.device, dtypes: set[torch.dtype], bits: int) -> None:
+    """Raises Unavailable unless this rank's kernels agree with the reference. Each variant is checked once."""
+    for dtype in dtypes:
+        if (device, dtype, bits) not in _checked:
+            try:
+                check(kernels_for(device), device, dtype, bits)
+            except Exception as error:  # A missing library, Triton's compiler and the driver all have their own.
+                raise Unavailable(f"the codec has failed its self-test on {device}: {error}") from error
+            _checked.add((device, dtype, bits))

@@ -1,0 +1,294 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Things that FSDP2 programs do, on four ranks that pose as two machines. It is run like unchanged.py.
+
+Each step asserts that all ranks and passes compute with the same weights, and that these are near the shards.
+"""
+
+import copy
+import gc
+import os
+import sys
+import time
+import weakref
+from pathlib import Path
+from unittest import mock
+
+import torch
+import torch.distributed as dist
+import unchanged
+from torch import nn
+from torch.distributed.fsdp import CPUOffloadPolicy, MixedPrecisionPolicy, fully_shard
+from unchanged import is_common, whole
+
+CASES = {}
+MAX_ERROR = 0.022  # The stated 2% are an expectation.
+IS_COMPRESSED = os.environ.get("GOSSIPGRAD_DDP") == "compress"
+
+
+def case(function):
+    CASES[function.__name__] = function
+    return function
+
+
+def network(width=101):
+    """The width is no multiple of the ranks, so FSDP pads the shards."""
+    return nn.Sequential(nn.Linear(16, width), nn.Tanh(), nn.Linear(width, width), nn.Tanh(), nn.Linear(width, 4))
+
+
+def distance(found, expected):
+    return float(torch.dist(found.float(), expected.float()) / expected.float().norm())
+
+
+class Run(unchanged.Run):
+    def __init__(self, model=None, mesh=None, **options):
+        model = model or network()
+        mesh = mesh or dist.init_device_mesh("cpu", (dist.get_world_size(),))
+        fully_shard(model[2], mesh=mesh, **options)
+        super().__init__(model, fully_shard, mesh=mesh, **options)
+        self.weight = model[2].weight
+        self.used = []  # The middle layer's weights in each pass.
+        model[2].register_forward_hook(torch.compiler.disable(self.note_weights), prepend=True)
+
+    def note_weights(self, layer, *_):
+        self.used.append(whole(layer.weight).clone())
+
+    def train(self, step=None, steps=30):
+        for self.number in range(steps):
+            self.used.clear()
+            true = whole(self.weight)
+            (step or self.step)()
+            assert is_common(self.used), self.number
+            assert all(each.equal(self.used[0]) for each in self.used), self.number
+            assert distance(self.used[0], true) < MAX_ERROR, (self.number, distance(self.used[0], true))
+        return self
+
+    def is_exact(self):
+        self.evaluate()
+        self.model.reshard()
+        return self.used[-1].equal(whole(self.weight).to(self.used[-1].dtype))
+
+    def weight_bytes(self, action):
+        """Returns what this rank sends to the other machine's copy."""
+        with mock.patch.object(dist, "all_gather", wraps=dist.all_gather) as gather:
+            action()
+        return sum(call.args[1].nbytes for call in gather.call_args_list if call.kwargs.get("async_op"))
+
+
+@case
+def plain():
+    run = Run()
+
+    def step():
+        run.backward()
+        nn.utils.clip_grad_norm_(run.model.parameters(), 1)
+        run.optimizer.step()
+
+    assert run.train(step).is_exact() != IS_COMPRESSED
+    return run
+
+
+@case
+def sgd_with_a_divisor():
+    run = Run()
+    run.optimizer = torch.optim.SGD(run.model.parameters(), 0.02, 0.8)
+    run.model[2].set_gradient_divide_factor(1)
+    run.model[2].set_force_sum_reduction_for_comms(True)
+    return run.train()
+
+
+@case
+def gradient_is_the_mean():
+    run = Run().train(steps=4)
+    alone = unchanged.Run(network(), lambda model: model)
+    alone.model.load_state_dict({name: whole(each) for name, each in run.model.state_dict().items()})
+    alone.data.set_state(run.data.get_state())
+    alone.backward(1 / dist.get_world_size())
+    run.backward()
+    for ours, own in zip(run.model.parameters(), alone.model.parameters(), strict=True):
+        dist.all_reduce(own.grad)
+        assert distance(whole(ours.grad), own.grad) < 0.4
+    return run
+
+
+@case
+def accumulates_and_evaluates_in_mixed_precision():
+    run = Run(mp_policy=MixedPrecisionPolicy(torch.bfloat16, torch.float32), reshard_after_forward=True)
+
+    def further_passes():
+        for syncs in (False, True, True):
+            run.model.set_requires_gradient_sync(syncs)
+            run.loss().backward()
+
+    def step():
+        run.optimizer.zero_grad()
+        with torch.inference_mode(run.number > 0):
+            run.evaluate()
+        assert run.weight_bytes(further_passes) == 0 or run.number < 2
+        run.optimizer.step()
+
+    return run.train(step, 15)
+
+
+@case
+def edits_take_effect_exactly():
+    run = Run().train(steps=4)
+    earlier = copy.deepcopy(run.model.state_dict())
+    shard = run.weight.detach().to_local()
+
+    def on_one_rank():
+        if dist.get_rank() == 3:
+            shard.numpy()[0, 1:4:2] *= -1
+
+    def before_the_update():
+        run.backward()
+        shard.data[0] = 0
+        run.optimizer.step()
+
+    def without_a_pass():
+        run.weight.data.mul_(1.001)
+        true = whole(run.weight)
+        run.model[2].unshard()
+        assert run.model[2].weight.equal(true)
+        run.model[2].reshard()
+
+    loads = [lambda state=state: run.model.load_state_dict(state) for state in (earlier, run.model.state_dict())]
+    for edit in (*loads, on_one_rank, before_the_update, without_a_pass):
+        for has_evaluated in (False, True):
+            run.train(steps=1)
+            assert not has_evaluated or run.is_exact() != IS_COMPRESSED
+            edit()
+            assert run.is_exact(), edit
+    return run
+
+
+@case
+def a_tensor_that_lags_travels_wider():
+    run = Run().train(steps=4)
+    sent = []
+    for rate in (1e-4, 1e-2, 0.1):
+        run.optimizer.param_groups[0]["lr"] = rate
+        sent.append(run.train(steps=2).weight_bytes(run.is_exact))
+    assert sent[0] < sent[1] < sent[2] or not IS_COMPRESSED, sent
+    run.figure = lambda: 0  # Such rates make the loss erratic.
+    return run
+
+
+class Lora(nn.Linear):
+    def __init__(self):
+        super().__init__(512, 512)
+        self.requires_grad_(False)
+        self.down = nn.Linear(512, 16, bias=False)
+        self.up = nn.Linear(16, 512, bias=False)
+        self.rare = nn.Linear(512, 8, bias=False)
+        self.passes = 0
+        nn.init.zeros_(self.up.weight)
+
+    def forward(self, x):
+        self.passes += 1
+        rare = self.rare(x).mean() if self.passes % 3 == 0 else 0
+        return super().forward(x) + self.up(self.down(x)) + rare
+
+
+@case
+def frozen_weights_travel_once():
+    model = network(512)
+    model[2] = Lora()
+    run = Run(model).train(steps=15)
+    assert run.weight_bytes(run.step) < run.weight.to_local().nbytes / 16
+    assert run.is_exact()
+    return run
+
+
+@case
+def checkpoints_activations_and_steps_with_a_closure():
+    from torch.distributed.algorithms._checkpoint.checkpoint_wrapper import CheckpointImpl, checkpoint_wrapper
+
+    model = network()
+    model[2] = checkpoint_wrapper(model[2], CheckpointImpl.REENTRANT)
+    run = Run(model)
+    assert run.train(lambda: run.optimizer.step(run.backward), 10).is_exact() != IS_COMPRESSED
+    return run
+
+
+@case
+def compiled():
+    run = Run()
+    run.ddp = torch.compile(run.model, backend="aot_eager")
+    assert run.train(steps=10).is_exact() != IS_COMPRESSED
+    return run
+
+
+@case
+def reshards_inside_a_machine():
+    return Run(network(96), reshard_after_forward=2).train(steps=10)
+
+
+@case
+def offloads():
+    return Run(offload_policy=CPUOffloadPolicy(pin_memory=False)).train(steps=10)
+
+
+@case
+def tensor_parallel():
+    from torch.distributed.tensor.parallel import ColwiseParallel, RowwiseParallel, parallelize_module
+
+    mesh = dist.init_device_mesh("cpu", (2, 2), mesh_dim_names=("data", "tensor"))
+    model = parallelize_module(network(160), mesh["tensor"], {"2": ColwiseParallel(), "4": RowwiseParallel()})
+    run = Run(model, mesh["data"])
+    run.data.manual_seed(mesh["data"].get_local_rank())
+    run.loss = lambda: run.errors(model, 64, run.data)[:, mesh["data"].get_local_rank() :: 2].square().mean()
+    run.figure = lambda: run.evaluate().item()
+    assert run.train(steps=8).is_exact() != IS_COMPRESSED
+    assert is_common(model.parameters())  # The first layer is not split, so two shard groups train it.
+    return run
+
+
+@case
+def without_a_copy():
+    with mock.patch.dict(os.environ, GOSSIPGRAD_WEIGHT_COPY="off" if dist.get_rank() == 1 else ""):
+        run = Run().train(steps=10)
+    assert run.is_exact()
+    return run
+
+
+@case
+def frees_a_dropped_model():
+    first = weakref.ref(Run().train(steps=5).model)
+    run = Run().train(steps=5)
+    gc.collect()
+    assert first() is None
+    return run
+
+
+@case
+def saves_or_resumes():
+    """The second launch in a directory must find the state of the first, whatever its ranks."""
+    import torch.distributed.checkpoint as dcp
+    from torch.distributed.checkpoint.state_dict import get_state_dict, set_state_dict
+
+    directory = Path(sys.argv[1]).with_name("checkpoint")
+    resumes = directory.exists()
+    run = Run().train(steps=6)
+    weights, moments = get_state_dict(run.model, run.optimizer)
+    run.optimizer.zero_grad()
+    state = {"weights": weights, "moments": moments, "expected": unchanged.flat(run.state())}
+    (dcp.load if resumes else dcp.save)(state, checkpoint_id=directory)
+    set_state_dict(run.model, run.optimizer, model_state_dict=weights, optim_state_dict=moments)
+    assert unchanged.flat(run.state()).sort().values.equal(state["expected"].sort().values)
+    assert run.is_exact()
+    return run
+
+
+def padded():
+    """Has as long a step as on a GPU, so that a link can be fast or slow beside it."""
+    run = Run(network(256))
+    for _ in range(14):
+        time.sleep(0.3)
+        run.step()
+    return run
+
+
+if __name__ == "__main__":
+    if os.environ["WORLD_SIZE"] == os.environ["LOCAL_WORLD_SIZE"] == "4":
+        os.environ["GROUP_RANK"] = str(int(os.environ["RANK"]) // 2)
+    unchanged.run_cases([globals()[name] for name in sys.argv[2:] or CASES])
