@@ -35,6 +35,10 @@ def test_what_fsdp_promises_holds_under_compression(name, fsdp, compressed):
     assert ("compressing only gradients" in ours["said"]) == (name == "without_a_copy")
 
 
+def test_the_place_of_the_copy_changes_no_bit(compressed):
+    assert compressed["copy_on_the_host_and_one_message_at_a_time"]["weights"] == compressed["plain"]["weights"]
+
+
 @pytest.mark.long
 def test_a_checkpoint_resumes_under_torchrun_on_fewer_machines(tmp_path):
     launch(tmp_path, GGRUN, "gradient_is_the_mean", "saves_or_resumes", processes=3, **TWO_BITS)

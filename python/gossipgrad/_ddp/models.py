@@ -91,7 +91,7 @@ class Wrapped:
             return f"the model has parameters of {dtype}"
         device = self.ranks.device
         if device.type == "cuda" and torch.cuda.current_stream(device) != torch.cuda.default_stream(device):
-            return "the program trains on a side stream, as it would for a CUDA graph"
+            return "the program trains on a side stream, as it would for a CUDA graph; turn CUDA graphs off"
         if getattr(sys.modules.get("torch._dynamo.config"), "compiled_autograd", False):
             return "the backward pass runs under compiled autograd"
         return ""

@@ -214,8 +214,37 @@ def checkpoints_activations_and_steps_with_a_closure():
 def compiled():
     run = Run()
     run.ddp = torch.compile(run.model, backend="aot_eager")
+    run.optimizer.step = torch.compile(run.optimizer.step, backend="aot_eager")
     assert run.train(steps=10).is_exact() != IS_COMPRESSED
     return run
+
+
+class WithoutHead(nn.Sequential):
+    def forward(self, x):
+        return self[2](self[0](x).tanh()).tanh()
+
+
+@case
+def runs_its_head_in_chunks():
+    """As torchtitan's loss does: outside the model's forward pass, and with backward passes of its own."""
+    model = WithoutHead(*network()[:4], nn.Linear(101, 64))
+    head = fully_shard(model[4], mesh=dist.init_device_mesh("cpu", (dist.get_world_size(),)))
+    run = Run(model)
+
+    def step():
+        run.optimizer.zero_grad()
+        x = torch.randn(16, 16, generator=run.data)
+        hidden = model(x)
+        detached = hidden.detach().requires_grad_()
+        head.unshard()
+        for rows in (slice(8), slice(8, 16)):
+            head.set_requires_gradient_sync(rows.stop == 16)
+            (loss := (head(detached[rows]) - x[rows].repeat(1, 4)).square().mean()).backward()
+            run.error_sum += loss.item()
+        hidden.backward(detached.grad)
+        run.optimizer.step()
+
+    return run.train(step, 12)
 
 
 @case
@@ -241,6 +270,24 @@ def tensor_parallel():
     assert run.train(steps=8).is_exact() != IS_COMPRESSED
     assert is_common(model.parameters())  # The first layer is not split, so two shard groups train it.
     return run
+
+
+@case
+def copy_on_the_host_and_one_message_at_a_time():
+    """On the CPU, a clone stands in for the transfer to a GPU."""
+    from gossipgrad._ddp.fsdp import weight_copy
+
+    transfer = mock.patch.object(weight_copy.CopiedTensor, "on_device", lambda _, values: values.clone())
+    with transfer, mock.patch.object(weight_copy, "_WINDOW_BYTES", 1):
+        return plain()
+
+
+@case
+def skips_an_overflow_on_all_ranks():
+    run = Run().train(steps=4)
+    run.backward(torch.inf if dist.get_rank() == 3 else 1)
+    assert not run.weight.grad.to_local().isfinite().all()
+    return run.train(steps=6)
 
 
 @case

@@ -10,7 +10,7 @@ import torch  # noqa: E402
 import triton  # noqa: E402
 from triton.backends.compiler import GPUTarget  # noqa: E402
 
-from gossipgrad._coded import gpu, kernels, reference  # noqa: E402
+from gossipgrad._coded import gpu, kernels, mean, reference, shards, tiles  # noqa: E402
 
 TYPES = {"fp32": torch.float32, "bf16": torch.bfloat16, "fp16": torch.float16, "fp64": torch.float64}
 VARIANTS = list(zip((1, 2, 4, 8), TYPES, strict=True))
@@ -31,9 +31,25 @@ def compile_kernels(architecture, bits, dtype):
     assert not any(word in compiled.asm["ptx"] for word in ("approx", "tf32", "div.full"))
 
 
+def check_shards():
+    """FSDP's tables have an empty part, and tiles that begin inside the buffer."""
+    shards.kernels_for = lambda _: gpu
+    matrix = tiles.Matrix(32, 33)
+    rows = torch.randn(2, 2, 32 * 33, generator=torch.Generator().manual_seed(0))
+    settings = [(8, mean.Place(machine, 2), torch.device("cpu")) for machine in (0, 1)]
+    scatters = [shards.CodedScatter([matrix], *each) for each in settings]
+    total = torch.empty_like(rows[0, 0])
+    scatters[1].decode(1, torch.stack([scatters[i].encode(1, rows[i])[1] for i in (0, 1)]), rows[1].clone(), total)
+    differences = [shards.CodedDifference(matrix, *each) for each in settings]
+    copy = rows[1].clone()
+    differences[0].apply(1, torch.stack([differences[i].encode(1, rows[0, i], copy[i]) for i in (0, 1)]), copy)
+    torch.testing.assert_close([total, copy], [rows[:, 1].sum(0), rows[0]], atol=0.1, rtol=0)
+
+
 if sys.argv[1] == "interpret":
     for bits, dtype in VARIANTS:
         kernels.check(gpu, torch.device("cpu"), TYPES[dtype], bits)
+    check_shards()
 elif sys.argv[1] == "compile":
     compile_kernels(80, 1, "fp16")
     compile_kernels(90, 8, "bf16")
