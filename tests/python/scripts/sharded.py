@@ -133,15 +133,17 @@ def accumulates_and_evaluates_in_mixed_precision():
 def edits_take_effect_exactly():
     run = Run().train(steps=4)
     earlier = copy.deepcopy(run.model.state_dict())
-    shard = run.weight.detach().to_local()
+
+    def shard():
+        return run.weight.detach().to_local()
 
     def on_one_rank():
         if dist.get_rank() == 3:
-            shard.numpy()[0, 1:4:2] *= -1
+            shard().numpy()[0, 1:4:2] *= -1
 
     def before_the_update():
         run.backward()
-        shard.data[0] = 0
+        shard().data[0] = 0
         run.optimizer.step()
 
     def without_a_pass():
@@ -212,7 +214,7 @@ def checkpoints_activations_and_steps_with_a_closure():
 
 @case
 def compiled():
-    run = Run()
+    run = Run(network(96))  # Torch 2.9 cannot compile the step of uneven shards.
     run.ddp = torch.compile(run.model, backend="aot_eager")
     run.optimizer.step = torch.compile(run.optimizer.step, backend="aot_eager")
     assert run.train(steps=10).is_exact() != IS_COMPRESSED
