@@ -32,12 +32,15 @@ _UNSERVED_STEPS = 4  # of optimizers, before a program without DDP is told
 
 
 def _why_unserved(optimizer: Any) -> str:
+    """Returns what to tell a program without DDP or FSDP2. It is empty if gossipgrad.distributed has that task."""
     reason = "neither DistributedDataParallel nor FSDP2 averages its gradients"
     marks = "_is_flat_param", "_fsdp_flattened"
     if any(hasattr(each, mark) for each in optimizers.trained(optimizer) for mark in marks):
         return f"{reason}. Switch from FSDP1 to FSDP2: fully_shard(), or fsdp_version: 2 in Accelerate"
     if getattr(sys.modules.get("deepspeed.comm.comm"), "cdb", None):
         return f"{reason}. Switch from DeepSpeed to FSDP2 (for ZeRO-2 and 3), or to DDP with ZeroRedundancyOptimizer"
+    if "gossipgrad.distributed" in sys.modules:
+        return ""
     return f"{reason}. For collectives of your own on gradients, call those of gossipgrad.distributed"
 
 
@@ -108,8 +111,9 @@ class _Hooks:
         return original(join)
 
     def _is_unserved(self) -> bool:
-        has_said_why = dist.is_initialized() and bool(setting.last_said) and not self._training.has_begun
-        return has_said_why or os.environ.get("WORLD_SIZE") == "1"
+        is_known = bool(setting.last_said) or self._unserved_steps >= _UNSERVED_STEPS
+        is_left = dist.is_initialized() and is_known and not self._training.has_begun
+        return is_left or os.environ.get("WORLD_SIZE") == "1"
 
     def before_step(self, optimizer: Any, *_: object) -> None:
         if connection.has_joined():
@@ -133,8 +137,8 @@ class _Hooks:
             if self._training.has_begun or setting.last_said:
                 return
             self._unserved_steps += 1
-            if self._unserved_steps == _UNSERVED_STEPS:
-                say(f"leaving this training as it is: {_why_unserved(optimizer)}")
+            if self._unserved_steps == _UNSERVED_STEPS and (reason := _why_unserved(optimizer)):
+                say(f"leaving this training as it is: {reason}")
 
     def _look_for_fsdp(self, optimizer: Any) -> None:
         if optimizer in self._searched:

@@ -1,0 +1,151 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Sends each call to torch or to the codec. A group decides at its first call whether it compresses.
+
+All ranks take the same route, since it depends only on that decision and on the call's shapes, type and operation.
+"""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+import torch
+import torch.distributed as dist
+from torch import Tensor
+
+from ..layout import find_replicas
+from ..models import eager
+from ..ranks import Ranks, is_known
+from ..setting import VARIABLE, Unavailable, fixed_bits, mode, say
+from .link import FAST_GBITS, measure_gbits
+from .sums import CodedSums
+from .work import WorkQueue
+
+_DTYPES = (torch.float32, torch.bfloat16, torch.float16)
+
+
+class Call(NamedTuple):
+    """The arguments of one collective. `exact` passes them to torch's function."""
+
+    output: Tensor
+    gradients: Tensor
+    op: Any
+    group: Any
+    async_op: bool
+    options: dict[str, Any]
+    exact: Callable[[], Any]
+    scatters: bool
+
+
+def _choose(ranks: Ranks) -> tuple[CodedSums, str]:
+    """Returns the codec, and the reason to use it. Every rank must call this, and all may raise Unavailable."""
+    if ranks.size == 1:
+        raise Unavailable("the group has one rank")
+    if not is_known(ranks.group) or ranks.device.type not in FAST_GBITS:
+        raise Unavailable("init_process_group() has named neither nccl nor gloo")
+    modes, widths = zip(*ranks.gather((mode(), fixed_bits())))
+    if "off" in modes:
+        raise Unavailable(f"rank {dist.get_global_rank(ranks.group, modes.index('off'))} has {VARIABLE}=off")
+    machines = find_replicas(ranks, None, "compress" in modes)
+    reason = f"(as {VARIABLE}=compress asks)"
+    if "compress" not in modes:
+        gbits = measure_gbits(ranks)
+        if gbits >= FAST_GBITS[ranks.device.type]:
+            raise Unavailable(f"the link is fast, at {gbits:,.1f} Gbit/s")
+        reason = f"({VARIABLE}=off keeps them exact). The link carries {gbits:.2g} Gbit/s"
+    return CodedSums(ranks, machines, max(filter(None, widths), default=None)), reason
+
+
+class _Router:
+    """Serves one process group on one device. Every rank of the group must make it at the same call."""
+
+    def __init__(self, group: Any, device: torch.device) -> None:
+        self._group = group
+        self._has_nccl = device.type == "cuda" and "nccl" in dist.get_backend_config(group)
+        self._queue = WorkQueue(device, blocks_host=not self._has_nccl)
+        self._sums: CodedSums | None = None
+        self._said: set[str] = set()
+        try:
+            with torch.inference_mode(False), torch.no_grad(), torch.autocast(device.type, enabled=False):
+                self._sums, reason = _choose(Ranks(group, device))
+            self._say(f"compressing gradients to {self._sums.describe()} {reason}")
+        except Unavailable as error:
+            self._say(f"staying on torch's collectives: {error}")
+
+    def _say(self, text: str) -> None:
+        if text not in self._said:
+            self._said.add(text)
+            first = dist.get_global_rank(self._group, 0)
+            is_whole = self._group.size() == dist.get_world_size()
+            say(text if is_whole else f"in rank {first}'s group of {self._group.size()}, {text}", first)
+
+    def _is_coded(self, sums: CodedSums, call: Call) -> bool:
+        shards = self._group.size() if call.scatters else 1
+        expected = call.output.numel() * shards, call.output.dtype, call.output.device
+        if (call.gradients.numel(), call.gradients.dtype, call.gradients.device) != expected:
+            return False  # Torch reports the mistake.
+        if call.op not in (dist.ReduceOp.SUM, dist.ReduceOp.AVG) or not sums.codes(call.output.shape, shards):
+            return False
+        if call.output.dtype not in _DTYPES:
+            self._say(f"sending tensors of {call.output.dtype} exactly")
+        return call.output.dtype in _DTYPES
+
+    def run(self, call: Call) -> Any:
+        if self._sums and self._is_coded(self._sums, call):
+            averages = call.op == dist.ReduceOp.AVG
+            # The program may give a tensor other storage while the call is in flight.
+            tensors = call.output.data, call.gradients.data
+            action = functools.partial(self._sums.run, *tensors, call.scatters, averages)
+            work = self._queue.submit(action, *tensors)
+            if call.async_op:
+                return work
+            work.wait()
+            return None
+        exact = call.exact()
+        # The queue keeps the order of the calls, and supplies the future that gloo's reduce-scatter lacks.
+        lacks_future = call.scatters and not self._has_nccl and call.output.device.type in FAST_GBITS
+        if call.async_op and (self._sums or lacks_future):
+            return self._queue.submit(torch.inference_mode()(exact.wait), call.output)
+        return exact
+
+
+_routers: dict[tuple[Any, torch.device], _Router] = {}
+
+
+def _obstacle(call: Call, group: Any) -> str:
+    """Returns the kind of call, if only torch can serve it."""
+    for tensor in call.output, call.gradients:
+        if type(tensor) not in (Tensor, torch.nn.Parameter) or tensor.layout != torch.strided or tensor.is_meta:
+            return "calls on anything but plain, dense tensors"
+    if group in dist.distributed_c10d._world.pg_coalesce_state:
+        return "coalesced calls"
+    if call.output.is_cuda and torch.cuda.is_current_stream_capturing():
+        return "calls in a CUDA graph"  # It would repeat the same random signs in each step.
+    return next((f"calls with {name}" for name, value in call.options.items() if value is not None), "")
+
+
+@functools.cache
+def _report(obstacle: str, rank: int) -> None:
+    say(f"staying on torch's collectives for {obstacle}", rank)
+
+
+def _route(call: Call) -> Any:
+    """Returns what torch's function would."""
+    group: Any = dist.group.WORLD if call.group is None else call.group
+    living = dist.distributed_c10d._world.pg_map
+    if not isinstance(group, dist.ProcessGroup) or group not in living:
+        return call.exact()
+    if obstacle := _obstacle(call, group):
+        work = call.exact()
+        _report(obstacle, dist.get_global_rank(group, 0))
+        return work
+    key = group, call.output.device
+    if key not in _routers:
+        for destroyed in [each for each in _routers if each[0] not in living]:
+            del _routers[destroyed]
+        _routers[key] = _Router(*key)
+    return _routers[key].run(call)
+
+
+route = eager(_route)
