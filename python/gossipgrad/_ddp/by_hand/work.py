@@ -28,9 +28,7 @@ class Work(dist.Work):
         self._has_run = threading.Event()
         self._device_event: Any = None
         self._error: Exception | None = None
-        self._outcome: Any = torch.futures.Future(devices=[output.device] if output.is_cuda else None)
-        # C++, and so DDP and wait_all(), sees an error only if a callback raises it.
-        self._future = self._outcome.then(lambda outcome: outcome.wait())
+        self._future: Any = torch.futures.Future(devices=[output.device] if output.is_cuda else None)
 
     def complete(self, error: Exception | None) -> None:
         """Runs the future's callbacks. Call it on the stream that has written the output."""
@@ -39,9 +37,9 @@ class Work(dist.Work):
             self._device_event = torch.cuda.current_stream(self._output.device).record_event()
         self._has_run.set()
         if error:
-            self._outcome.set_exception(error)
+            self._future.set_exception(error)
         else:
-            self._outcome.set_result([self._output])
+            self._future.set_result([self._output])
 
     def wait(self, timeout: datetime.timedelta | None = None) -> bool:
         if not self._has_run.wait(timeout.total_seconds() if timeout else None):
