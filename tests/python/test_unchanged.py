@@ -197,6 +197,13 @@ def test_a_cluster_restarts_all_ranks_with_the_workers_that_it_has(tmp_path):
     assert all("compressing" in result["said"] for result in json.loads((tmp_path / "out.json").read_text()).values())
 
 
+def test_a_job_counts_steps_without_compression(tmp_path):
+    with ScriptCluster(2) as cluster:
+        command = ["env", "GOSSIPGRAD_DDP=off", sys.executable, SCRIPT, tmp_path / "out.json", "plain"]
+        cluster.submit("job", command, 2, script__ddp="true")
+        assert cluster.outcome("job")["result"]["steps"] == unchanged.STEPS
+
+
 @pytest.mark.parametrize(
     ("flags", "program", "message"),
     [

@@ -115,11 +115,14 @@ class _Hooks:
         is_left = dist.is_initialized() and is_known and not self._training.has_begun
         return is_left or os.environ.get("WORLD_SIZE") == "1"
 
+    def report_step(self, optimizer: Any, *_: object) -> None:
+        self._training.report_unserved_step(optimizer)
+
     def before_step(self, optimizer: Any, *_: object) -> None:
         if connection.has_joined():
             return
         if setting.is_job() and self._is_unserved():
-            self._training.report_unserved_step(optimizer)
+            self.report_step(optimizer)
         if not dist.is_initialized() or dist.get_world_size() == 1:
             return
         if optimizer not in self._seen:
@@ -188,7 +191,13 @@ def _load_state(original: Any, optimizer: Any, *args: Any, **kwargs: Any) -> Any
 
 
 def install() -> None:
-    if setting.mode() == "off" or not dist.is_available():
+    is_off = setting.mode() == "off"
+    if (is_off and not setting.is_job()) or not dist.is_available():
+        return
+    atexit.register(_hooks.close)
+    os.register_at_fork(after_in_child=lambda: atexit.unregister(_hooks.close))
+    if is_off:
+        register_optimizer_step_pre_hook(eager(_hooks.report_step))
         return
     setting.fixed_bits()  # An invalid value ends the program at its start.
     setting.copy_place()
@@ -199,5 +208,3 @@ def install() -> None:
     wrap(torch.optim.Optimizer, "load_state_dict", _load_state)
     clipping.correct_by(_hooks.norm_growth)
     register_optimizer_step_pre_hook(eager(_hooks.before_step))
-    atexit.register(_hooks.close)
-    os.register_at_fork(after_in_child=lambda: atexit.unregister(_hooks.close))
