@@ -21,7 +21,7 @@ from torch.distributed.fsdp import CPUOffloadPolicy, MixedPrecisionPolicy, fully
 from unchanged import is_common, whole
 
 CASES = {}
-MAX_ERROR = 0.022  # The stated 2% are an expectation.
+MAX_ERROR = 0.006  # The stated 0.5% are an expectation, to which bfloat16 adds its rounding.
 IS_COMPRESSED = os.environ.get("GOSSIPGRAD_DDP") == "compress"
 
 
@@ -167,7 +167,7 @@ def edits_take_effect_exactly():
 def a_tensor_that_lags_travels_wider():
     run = Run().train(steps=4)
     sent = []
-    for rate in (1e-4, 1e-2, 0.1):
+    for rate in (1e-4, 3e-3, 0.03):
         run.optimizer.param_groups[0]["lr"] = rate
         sent.append(run.train(steps=2).weight_bytes(run.is_exact))
     assert sent[0] < sent[1] < sent[2] or not IS_COMPRESSED, sent

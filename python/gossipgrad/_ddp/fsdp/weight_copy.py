@@ -22,7 +22,7 @@ from ..tuner import DDP_BITS
 from .changes import ChangeWatch
 from .collectives import ShardCollectives
 
-MAX_ERROR = 0.02  # Of a tensor's norm.
+MAX_ERROR = 0.005  # Of a tensor's norm.
 _MIN_BITS = 2  # With one, the copy would lag by most of an update.
 _WINDOW_BYTES = 1 << 28  # No further message begins while so much is being received.
 
