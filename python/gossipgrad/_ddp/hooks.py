@@ -51,7 +51,7 @@ class _Hooks:
         self._world: Any = lambda: None  # a weak reference to its default process group
         self._models = weakref.WeakKeyDictionary[Any, Wrapped]()  # those that may be served, by their wrapper
         self._seen = weakref.WeakSet[Any]()  # wrappers and optimizers
-        self._searched = weakref.WeakSet[Any]()  # optimizers
+        self._steps = weakref.WeakKeyDictionary[Any, int]()  # by optimizer
         self._unserved_steps = 0
 
     def _is_active(self) -> bool:
@@ -144,9 +144,10 @@ class _Hooks:
                 say(f"leaving this training as it is: {reason}")
 
     def _look_for_fsdp(self, optimizer: Any) -> None:
-        if optimizer in self._searched:
+        """Looks after steps 1, 2, 4 and so on, since loading a checkpoint takes a step before the first pass."""
+        self._steps[optimizer] = self._steps.get(optimizer, 0) + 1
+        if self._steps[optimizer].bit_count() > 1:
             return
-        self._searched.add(optimizer)
         known = {id(each) for model in self._models.values() for each in model.parameters}
         wanted = [id(each) for each in optimizers.trained(optimizer) if is_sharded(each) and id(each) not in known]
         roots = layers.find_roots() if wanted else []

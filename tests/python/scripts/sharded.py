@@ -310,6 +310,16 @@ def frees_a_dropped_model():
 
 
 @case
+def loads_before_its_first_pass():
+    from torch.distributed.checkpoint.state_dict import get_state_dict
+
+    run = Run()
+    get_state_dict(run.model, run.optimizer)  # It steps the optimizer, to make its state.
+    assert run.train(steps=5).is_exact() != IS_COMPRESSED
+    return run
+
+
+@case
 def saves_or_resumes():
     """The second launch in a directory must find the state of the first, whatever its ranks."""
     import torch.distributed.checkpoint as dcp
