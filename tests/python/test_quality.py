@@ -48,6 +48,19 @@ def test_a_constant_gradient_never_overshoots_much(settings):
     assert steps[0] == pytest.approx(1) and steps.max() < 1.4 and steps[-1] > 0.7
 
 
+def test_a_fused_step_that_a_scaler_skips_leaves_the_moments_alone():
+    weight, optimizer = adam(6, fused=True)
+    unscaled = adam(6, fused=True)
+    scaler = torch.amp.GradScaler("cpu")
+    for gradient in [*[1.0] * 20, torch.inf, 1.0]:
+        optimizer.zero_grad()
+        scaler.scale(weight.sum() * gradient).backward()
+        scaler.step(optimizer)
+        scaler.update()
+    moves(*unscaled, torch.ones(21))
+    torch.testing.assert_close(optimizer.state[weight], unscaled[1].state[unscaled[0]])
+
+
 def test_weight_decay_and_the_scripts_settings_stay():
     weight, optimizer = adam(16, lr=0.1, weight_decay=0.1)
     weight.data.fill_(1)

@@ -22,6 +22,9 @@ _SCALE = "gossipgrad_moment_scale"
 _MAX_DRIFT = 8
 _SECOND_MOMENTS = ("exp_avg_sq", "max_exp_avg_sq")
 _MAX_WORKERS = 32
+# The factor in a step that a fused optimizer skips after an overflow. What is added to moments this large is rounded
+# away, so they return unchanged, and the host need not wait for the GPU to learn of the overflow.
+_SKIPPED_SCALE = 2.0**40
 ADAMS = (torch.optim.Adam, torch.optim.AdamW)  # a subclass may step in its own way
 
 
@@ -45,7 +48,7 @@ class SecondMoment:
         """The gradients of the `smoothed` parameters have DDP's noise already."""
         self.workers, self._smoothed = 1.0, smoothed
         self._settings: list[tuple[dict[str, Any], dict[str, Any]]] = []  # groups, with the script's own values
-        self._scaled: list[tuple[list[torch.Tensor], float]] = []  # second moments, with their factor
+        self._scaled: list[tuple[list[torch.Tensor], Any]] = []  # second moments, with their factor
         self._filled: set[torch.Tensor] = set()  # step counts that need not be read again: that may wait for a GPU
         if type(optimizer) in ADAMS:
             _migrate(optimizer)
@@ -86,17 +89,29 @@ class SecondMoment:
             empty = beta1 ** float(torch.stack(counts).min())
             scale = 1 / empty if empty * scale > 1 else scale
             self._filled.update(counts if empty * _MAX_WORKERS <= 1 else ())
-        moments = [shard(state[key]) for state in stepping for key in _SECOND_MOMENTS if key in state]
-        torch._foreach_mul_(moments, scale)
-        self._scaled.append((moments, scale))
-        first = [shard(w.grad if w in self._smoothed else state["exp_avg"]) for w, state in zip(weights, stepping)]
-        second = [shard(state["exp_avg_sq"]) for state in stepping]
-        torch._foreach_addcmul_(second, first, first, (scale - 1) * (1 - beta2) / beta2)
+        batches: dict[object, list[torch.Tensor]] = {}  # CUDA fuses only tensors of one type and device.
+        for weight in weights:
+            batches.setdefault((weight.dtype, weight.device), []).append(weight)
+        for batch in batches.values():
+            self._scale_moments(optimizer, batch, scale, beta2)
         self._settings.append((group, {key: group[key] for key in ("lr", "eps", "weight_decay")}))
         root = math.sqrt(scale)
         group.update(lr=group["lr"] * root, eps=group["eps"] * root)
         if group.get("decoupled_weight_decay", isinstance(optimizer, torch.optim.AdamW)):
             group["weight_decay"] = group["weight_decay"] / root
+
+    def _scale_moments(self, optimizer: Any, weights: list[torch.Tensor], scale: float, beta2: float) -> None:
+        states = [optimizer.state[weight] for weight in weights]
+        moments = [shard(state[key]) for state in states for key in _SECOND_MOMENTS if key in state]
+        factor: Any = scale
+        found_inf = getattr(optimizer, "found_inf", None)
+        if isinstance(found_inf, torch.Tensor) and torch.finfo(moments[0].dtype).max > _SKIPPED_SCALE:
+            factor = torch.where(found_inf.any(), _SKIPPED_SCALE, scale).to(moments[0])
+        torch._foreach_mul_(moments, factor)
+        self._scaled.append((moments, factor))
+        first = [shard(w.grad if w in self._smoothed else state["exp_avg"]) for w, state in zip(weights, states)]
+        second = [shard(state["exp_avg_sq"]) for state in states]
+        torch._foreach_addcmul_(second, first, first, (scale - 1) * (1 - beta2) / beta2)
 
     def _restore(self, *_: object) -> None:
         while self._settings:
