@@ -35,7 +35,7 @@ def train(out, *arguments, workers=2, algorithm="sign-mean", **fields):
 
 def beside_all_reduce(tmp_path, *arguments, workers=2, **fields):
     ours = train(tmp_path / "ours", *arguments, workers=workers, **fields)
-    plain = [argument for argument in arguments if argument != "--cuda"]
+    plain = [argument for argument in arguments if argument not in ("--cuda", "--fused")]
     theirs = train(tmp_path / "theirs", *plain, workers=workers, algorithm="allreduce")
     print(*([f"{each['loss']:.5f}" for each in result["rounds"]] for result in (ours, theirs)))
     assert ours["rounds"][-1]["loss"] < 1.1 * theirs["rounds"][-1]["loss"]
@@ -47,6 +47,8 @@ def beside_all_reduce(tmp_path, *arguments, workers=2, **fields):
     [
         ("--mask-from", 0, "--frozen", "--cuda", "--steps", 60),
         pytest.param(("--mask-from", 0, "--frozen"), marks=long),
+        pytest.param(("--mask-from", 0, "--frozen", "--fused", "--steps", 60), marks=long),
+        pytest.param(("--mask-from", 30, "--dtype", "bfloat16", "--fused"), marks=long),
         pytest.param(("--mask-from", 39), marks=long),
         pytest.param(("--mask-from", 30, "--dtype", "bfloat16"), marks=long),
     ],
@@ -60,7 +62,7 @@ def test_a_masked_network_ends_as_under_all_reduce(tmp_path, arguments):
 
 
 @long
-@pytest.mark.parametrize("device", [(), ("--cuda",)])
+@pytest.mark.parametrize("device", [(), ("--cuda",), ("--fused",)])
 def test_weights_that_are_clamped_above_zero_stay_positive(tmp_path, device):
     result = beside_all_reduce(tmp_path, "--positive", *device)
     assert all(each["0.weight"].min() > 0 for each in result["rounds"])

@@ -20,6 +20,7 @@ parser.add_argument("--frozen", action="store_true", help="every other column of
 parser.add_argument("--positive", action="store_true", help="the first layer is clamped above zero")
 parser.add_argument("--reload", action="store_true", help="all return to the first weights after the first round")
 parser.add_argument("--cuda", action="store_true")
+parser.add_argument("--fused", action="store_true", help="as --cuda, and rank 0 has Triton")
 parser.add_argument("--dtype", default="float32")
 parser.add_argument("--rate", type=float, default=0.01)
 parser.add_argument("--steps", type=int, default=120)
@@ -42,7 +43,10 @@ if options.positive:
     matrices[0].data.abs_()
 first = {name: tensor.clone() for name, tensor in model.state_dict().items()}
 optimizer = torch.optim.SGD(model.parameters(), momentum=0.9) if regresses else torch.optim.Adam(model.parameters())
-if options.cuda:
+fuses = options.fused and gossipgrad.local_rank() == 0
+if fuses:
+    strict_cuda.interpret_kernels()
+if options.cuda or options.fused:
     strict_cuda.install()
 
 job = gossipgrad.join(model, optimizer)
@@ -72,4 +76,5 @@ for _ in job.rounds():
     if options.reload and len(rounds) == 1:
         model.load_state_dict(first)
 job.finish()
+assert not fuses or strict_cuda.counts["kernels"] > options.steps
 torch.save({"first": first, "masks": masks, "rounds": rounds}, options.out / f"{job.rank}.pt")

@@ -16,11 +16,12 @@ import traceback
 import types
 
 import torch
-from torch.utils._python_dispatch import TorchDispatchMode
+from torch.utils._python_dispatch import TorchDispatchMode, _disable_current_modes
 from torch.utils._pytree import tree_leaves
 
 from gossipgrad._base import staging
 from gossipgrad._exchange.buckets import Buckets
+from gossipgrad._exchange.signs import Signs
 from gossipgrad._exchange.slots import Slots
 
 counts = collections.Counter()  # bytes "down" and "up"; "stalls", in which the script waits until the device is idle
@@ -176,6 +177,28 @@ def in_mode(run, thread):
         run(thread)
 
 
+def launch(run, *arguments, **options):
+    """The kernel counts as a write to its rows of the message, and to the whole of its other arguments."""
+    require(here.selected, "this launches on GPU 0")
+    with _disable_current_modes():
+        run(*arguments, **options)
+    values = dict(zip(run.__self__.arg_names, arguments, strict=True))
+    values |= {name: values[name][values["first"] : values["end"]] for name in ("own", "own_exact")}
+    with lock:
+        charge("a kernel", values, set(values), None)
+        counts["kernels"] += 1
+
+
+def interpret_kernels():
+    """Lets Triton's interpreter run sign-mean's kernel. Without this call, Triton is missing."""
+    os.environ["TRITON_INTERPRET"] = "1"
+    sys.modules.pop("triton", None)
+    from gossipgrad._exchange import sign_kernel
+
+    sign_kernel.ROWS = 256  # The interpreter takes a tenth of a second for a program of any size.
+    wrap(sign_kernel.step_kernel, "run", launch)
+
+
 def install():
     staging.device_type = lambda _: "cuda"
     torch.cuda.Stream, torch.cuda.Event, torch.cuda.current_stream = Stream, Event, lambda _: here.stream
@@ -188,4 +211,5 @@ def install():
     wrap(Slots, "_offer", lambda inner, self, slot: (worker_uses(slot), inner(self, slot)))
     wrap(Slots, "_take", lambda inner, self, slot, arrival: (inner(self, slot, arrival), worker_uses(slot)))
     wrap(Buckets, "_offer", lambda inner, self: (worker_uses(self._hosts[self._ready]), inner(self)))
+    wrap(Signs, "serve", lambda inner, self, keys: (inner(self, keys), worker_uses(self._memory)))
     Mode().__enter__()
