@@ -13,6 +13,7 @@
 #include "coordinator/state/tuning/price.h"
 #include "core/spec/exchange/coded.h"
 #include "core/spec/exchange/plan.h"
+#include "core/spec/exchange/sign_owner.h"
 #include "core/spec/exchange/signs.h"
 
 namespace gg {
@@ -49,6 +50,9 @@ constexpr double kFewerPartnersGain = 1.1;
 constexpr double kTieCost = 1e-4, kInt8Of16BitsCost = 0.1;
 // Signs take the memory of an anchor and need their owners, so gossip stays where it is as good.
 constexpr double kSignsCost = 0.02;
+// A script's worker may report one thread, but answers on all its CPUs. The answers take long
+// enough to matter only beside a GPU, whose host is taken to have at least so many.
+constexpr int kMinScriptCpus = 4;
 // Of each message, with its acknowledgement. It counts where a small model has many owners.
 constexpr double kPacketBytes = 200;
 // All members probe the idle link at once, which lowers single readings by up to this factor. A
@@ -99,6 +103,13 @@ double TransferShare(const LinkFacts& link) {
   return link.parameters > kLargeParameters ? kLargeTransferStepShare : kTransferStepShare;
 }
 
+// Returns the time between the two hops of sign-mean, and 0 for gossip.
+double OwnerSeconds(const ExchangePlan& plan, const LinkFacts& link) {
+  if (!plan.algorithm->sends_signs) return 0;
+  const double strips = static_cast<double>(plan.fragments) * SignOwners(link.workers);
+  return SignOwnerSeconds(link.parameters / strips, link.workers, link.owner_cpus);
+}
+
 // The times of an exchange in lock step, in seconds per step.
 struct Timing {
   ExchangePlan plan;
@@ -112,7 +123,8 @@ Timing TimingOf(const ExchangeSpec& exchange, const LinkFacts& link) {
   t.transfer = link.parameters * BytesPerValue(exchange, link) * t.plan.models_per_exchange /
                partners / t.plan.steps_per_exchange / link.bytes_per_second;
   t.latency = kLockStepRoundTrips * link.round_trip_seconds / t.plan.steps_per_exchange;
-  const double whole = t.transfer + t.latency, step = link.step_seconds;
+  const double whole = t.transfer + t.latency + OwnerSeconds(t.plan, link);
+  const double step = link.step_seconds;
   t.later_waits = (partners - 1) * whole;
   if (t.plan.overlap == OverlapMode::kNone) {
     t.first_wait = whole;
@@ -242,6 +254,7 @@ std::optional<LinkFacts> MeasuredLinks(const Job& job) {
   LinkFacts link;
   const size_t size = job.members.size();
   std::vector<double> steps, waits, signs, rates;
+  std::vector<int> threads;
   size_t remote = 0, remote_measured = 0;
   for (size_t rank = 0; rank < size; ++rank) {
     const JobMember& member = job.members[rank];
@@ -250,6 +263,7 @@ std::optional<LinkFacts> MeasuredLinks(const Job& job) {
                                                    : RecentSteps(pace, kLinkWindowSeconds);
     steps.push_back(recent.own_step());
     signs.push_back(member.progress.signs_seconds);
+    threads.push_back(member.worker.cpu_threads);
     waits.push_back(recent.wait_seconds / recent.steps);
     link.ring_bytes_per_step = std::max(link.ring_bytes_per_step, pace.ring_bytes_per_step);
     if (member.prepared.has_value()) {
@@ -273,6 +287,8 @@ std::optional<LinkFacts> MeasuredLinks(const Job& job) {
   link.step_seconds = UpperMedian(steps);
   link.wait_seconds = UpperMedian(waits);
   link.workers = static_cast<int>(size);
+  link.owner_cpus =
+      std::max(std::ranges::min(threads), job.spec.runs_script() ? kMinScriptCpus : 1);
   link.total_steps = static_cast<double>(job.progress.total_steps);
   if (remote > 0) {
     // The workers of a host share its link whenever their partners are elsewhere.

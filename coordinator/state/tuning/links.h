@@ -25,6 +25,7 @@ struct LinkFacts {
   bool no_wait = false;
   bool keeps_up = false;     // the link carries the present exchange in time
   double signs_seconds = 0;  // that sign-mean adds to a step; 0: some member cannot run it
+  int owner_cpus = 1;        // Every member has so many for its answers in sign-mean.
 };
 
 // Empty until enough members have measured their link. Either every member has measured steps, or

@@ -2,11 +2,14 @@
 #include "worker/exchange/signs/links.h"
 
 #include <algorithm>
+#include <cmath>
 #include <limits>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "core/spec/exchange/signs.h"
+#include "platform/affinity.h"
+#include "platform/cpu_quota.h"
 #include "worker/transport/member_name.h"
 #include "worker/transport/short_messages.h"
 
@@ -38,6 +41,14 @@ size_t LargestSignMessage(const SignLayout& layout, const SignRoles& roles, size
   for (const BlockRange strip : roles.strips)
     bytes = std::max(bytes, SignMessage::CapacityFor(layout, strip, members));
   return bytes;
+}
+
+// Returns the CPUs that the calling thread may use. --threads is no guide: a script's worker may
+// have 1, while the script computes on a GPU.
+int CpusForAnswers() {
+  static const auto quota = static_cast<int>(std::ceil(CgroupCpuLimit()));
+  const auto cpus = static_cast<int>(Affinity().size());
+  return quota > 0 ? std::min(quota, cpus) : cpus;
 }
 
 }  // namespace
@@ -325,11 +336,13 @@ void SignLinks::OnNote(Rank from, uint64_t note) {
 
 void SignLinks::Wake() {
   if (MutexLock lock(&monitor_.mu); !owner_.has_value() || std::exchange(serving_, true)) return;
-  const auto serve = [self = shared_from_this()](const absl::Status&) { self->Serve(); };
-  if (capacity_ * size_ <= kMaxInlineBytes || thread_.Post(nullptr, serve) == 0) Serve();
+  const auto serve = [self = shared_from_this()](const absl::Status&) {
+    self->Serve(CpusForAnswers());
+  };
+  if (capacity_ * size_ <= kMaxInlineBytes || thread_.Post(nullptr, serve) == 0) Serve(/*cpus=*/1);
 }
 
-void SignLinks::Serve() {
+void SignLinks::Serve(int cpus) {
   monitor_.mu.Lock();
   while (!streams_[own_index_].ended) {
     if (ending_) {
@@ -344,7 +357,7 @@ void SignLinks::Serve() {
     if (!batch.has_value()) break;
     monitor_.mu.Unlock();
     const std::shared_ptr<SignMessage> answer = pool_->Take();
-    owner_->Answer(*batch, *answer);
+    owner_->Answer(*batch, cpus, *answer);
     batch->included.clear();
     monitor_.mu.Lock();
     for (Rank from = 0; from < static_cast<Rank>(size_); ++from) {

@@ -107,7 +107,7 @@ class SignLinks : public std::enable_shared_from_this<SignLinks> {
   void OnNote(Rank from, uint64_t note) ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor_.mu);
   // Gives the answers that are due, here or on the thread.
   void Wake() ABSL_LOCKS_EXCLUDED(monitor_.mu);
-  void Serve() ABSL_LOCKS_EXCLUDED(monitor_.mu);
+  void Serve(int cpus) ABSL_LOCKS_EXCLUDED(monitor_.mu);
   void Broadcast(const std::shared_ptr<const SignMessage>& answer)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor_.mu);
   std::shared_ptr<const SignMessage> Marker(SignHeader::Kind kind) const;

@@ -19,6 +19,12 @@ size_t PlanesAfter(uint16_t scale) {
   return scale == 0 ? 0 : (scale & kWideMark) != 0 ? 2 : 1;
 }
 
+// Returns the size of the block that begins at `at`.
+size_t SignBlockBytes(const SignLayout& layout, size_t block, const uint8_t* at) {
+  if (block < layout.exact_blocks()) return sizeof(uint16_t) * layout.exact_count(block);
+  return sizeof(uint16_t) + kSignPlaneBytes * PlanesAfter(wire::Load<uint16_t>(at));
+}
+
 }  // namespace
 
 size_t SignMessage::CapacityFor(const SignLayout& layout, BlockRange strip, size_t verdicts) {
@@ -38,10 +44,7 @@ bool SignMessage::Holds(const SignLayout& layout, BlockRange strip, size_t verdi
   size_t at = sizeof(SignHeader) + verdicts;
   for (size_t block = strip.begin; block < strip.end; ++block) {
     if (at + sizeof(uint16_t) > end) return false;
-    at +=
-        block < layout.exact_blocks()
-            ? sizeof(uint16_t) * layout.exact_count(block)
-            : sizeof(uint16_t) + kSignPlaneBytes * PlanesAfter(wire::Load<uint16_t>(&memory_[at]));
+    at += SignBlockBytes(layout, block, &memory_[at]);
   }
   return at == end;
 }
@@ -70,6 +73,17 @@ void SignMessage::Writer::Write(size_t block, BlockRef from) {
   append(&scale, sizeof(scale));
   if (PlanesAfter(scale) > 0) append(&from.signs->negative, kSignPlaneBytes);
   if (PlanesAfter(scale) > 1) append(&from.signs->positive, kSignPlaneBytes);
+}
+
+void SignMessage::Writer::Append(const SignMessage& part) {
+  const ConstBytes blocks = part.bytes().subspan(sizeof(SignHeader));
+  std::memcpy(&message_.memory_[header_.bytes], blocks.data(), blocks.size());
+  header_.bytes += blocks.size();
+}
+
+void SignMessage::Reader::Skip(BlockRange blocks) {
+  for (size_t block = blocks.begin; block < blocks.end; ++block)
+    at_ += SignBlockBytes(layout_, block, at_);
 }
 
 void SignMessage::Reader::Read(size_t block, BlockRef into) {

@@ -57,6 +57,8 @@ class SignMessage {
            const std::vector<SignVerdict>& verdicts = {});
     ~Writer();
     void Write(size_t block, BlockRef from);
+    // Appends all blocks of `part`, a complete message without verdicts.
+    void Append(const SignMessage& part);
 
    private:
     const SignLayout& layout_;
@@ -69,6 +71,8 @@ class SignMessage {
     Reader(const SignLayout& layout, const SignMessage& message, size_t verdicts)
         : layout_(layout), at_(message.memory_.get() + sizeof(SignHeader) + verdicts) {}
     void Read(size_t block, BlockRef into);
+    // Passes over the next blocks, which must be these.
+    void Skip(BlockRange blocks);
 
    private:
     const SignLayout& layout_;

@@ -3,7 +3,11 @@
 
 #include <algorithm>
 #include <array>
+#include <deque>
+#include <thread>
 #include <utility>
+
+#include "core/spec/exchange/sign_owner.h"
 
 namespace gg {
 
@@ -88,18 +92,45 @@ void SignOwner::Judge(Batch& batch) {
                 [&](const auto& message) { return is_wild(message->header().norm); });
 }
 
-void SignOwner::Answer(const Batch& batch, SignMessage& answer) {
+void SignOwner::Answer(const Batch& batch, int cpus, SignMessage& answer) {
+  const BlockRange strip = strips_[batch.header.fragment];
+  const size_t count = strip.end - strip.begin;
+  const auto threads =
+      static_cast<size_t>(SignOwnerThreads(static_cast<double>(count * kSignBlock), cpus));
+  const auto part_of = [&](size_t thread) -> BlockRange {
+    return {strip.begin + count * thread / threads, strip.begin + count * (thread + 1) / threads};
+  };
+  // Blocks vary in size, so a part's place is known only when those before it are written.
+  std::deque<SignMessage> parts;
+  std::vector<std::jthread> helpers;
+  for (size_t thread = 1; thread < threads; ++thread) {
+    const BlockRange range = part_of(thread);
+    SignMessage* const part = &parts.emplace_back(SignMessage::CapacityFor(*layout_, range, 0));
+    helpers.emplace_back([this, &batch, range, part] {
+      SignMessage::Writer writer(*layout_, *part, {});
+      AnswerPart(batch, range, writer);
+    });
+  }
+  SignMessage::Writer writer(*layout_, answer, batch.header, batch.verdicts);
+  AnswerPart(batch, part_of(0), writer);
+  for (std::jthread& helper : helpers) helper.join();
+  for (const SignMessage& part : parts) writer.Append(part);
+  if (batch.header.kind == SignHeader::kUniting && batch.header.wants_more == 0)
+    std::ranges::fill(blocks_[batch.header.fragment], OwnedBlock());
+}
+
+void SignOwner::AnswerPart(const Batch& batch, BlockRange part, SignMessage::Writer& writer) {
   const BlockRange strip = strips_[batch.header.fragment];
   std::vector<OwnedBlock>& blocks = blocks_[batch.header.fragment];
   std::vector<SignMessage::Reader> readers;
-  for (const auto& message : batch.included) readers.emplace_back(*layout_, *message, 0);
-  SignMessage::Writer writer(*layout_, answer, batch.header, batch.verdicts);
+  for (const auto& message : batch.included)
+    readers.emplace_back(*layout_, *message, 0).Skip({strip.begin, part.begin});
   // By all members, not by those included: the mean of the replicas then stays what it was.
   const float factor = 1 / static_cast<float>(batch.verdicts.size());
   const bool unites = batch.header.kind == SignHeader::kUniting;
   SignBlock signs = {};
   ExactBlock exact = {};
-  for (size_t block = strip.begin; block < strip.end; ++block) {
+  for (size_t block = part.begin; block < part.end; ++block) {
     const BlockRef scratch(&signs, block < layout_->exact_blocks() ? &exact : nullptr);
     OwnedBlock& state = blocks[block - strip.begin];
     SignValues mean = {};
@@ -121,7 +152,6 @@ void SignOwner::Answer(const Batch& batch, SignMessage& answer) {
     MarkPruned(pruned, scratch);
     writer.Write(block, scratch);
   }
-  if (unites && batch.header.wants_more == 0) std::ranges::fill(blocks, OwnedBlock());
 }
 
 }  // namespace gg

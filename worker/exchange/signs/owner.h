@@ -37,7 +37,9 @@ class SignOwner {
 
   // Takes the messages that are to be answered now, if any.
   std::optional<Batch> TakeDue();
-  void Answer(const Batch& batch, SignMessage& answer);
+  // Shares a large strip among up to `cpus` threads, which end before it returns. Blocks are
+  // independent, so the answer has the same bits for any number of them.
+  void Answer(const Batch& batch, int cpus, SignMessage& answer);
 
  private:
   struct Sender {
@@ -49,6 +51,8 @@ class SignOwner {
 
   bool IsDue();
   void Judge(Batch& batch);
+  // Several threads may call this at once, for disjoint parts of the strip.
+  void AnswerPart(const Batch& batch, BlockRange part, SignMessage::Writer& writer);
 
   const std::shared_ptr<const SignLayout> layout_;
   const std::vector<BlockRange> strips_;

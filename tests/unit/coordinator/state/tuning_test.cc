@@ -93,6 +93,19 @@ TEST_F(TuningTest, AWorkerWithoutTheMemoryKeepsItsJobOnGossip) {
   EXPECT_EQ(tuning().encoding, "int8");
 }
 
+TEST_F(TuningTest, TheForecastOfSignsCountsTheAnswersThatAStepDoesNotHide) {
+  spec_.exchange.algorithm = "sign-mean";
+  LinkFacts link = {.bytes_per_second = 10000 * kMegabit,
+                    .step_seconds = 0.5,
+                    .parameters = 1e9,
+                    .workers = 2,
+                    .total_steps = 5000};
+  EXPECT_GT(ForecastOf(spec_.exchange, link, {}).step_seconds, 1);
+  EXPECT_EQ(ForecastOf(spec_.exchange, link, {{.fragments = 4}}).step_seconds, 0.5);
+  link.owner_cpus = 8;
+  EXPECT_EQ(ForecastOf(spec_.exchange, link, {}).step_seconds, 0.5);
+}
+
 TEST_F(TuningTest, SignsReplaceNothingThatTheJobHasSet) {
   total_steps_ = 5000;
   SetLink(80);
