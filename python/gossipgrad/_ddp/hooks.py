@@ -145,17 +145,19 @@ class _Hooks:
 
     def _look_for_fsdp(self, optimizer: Any) -> None:
         """Looks after steps 1, 2, 4 and so on, since loading a checkpoint takes a step before the first pass."""
-        self._steps[optimizer] = self._steps.get(optimizer, 0) + 1
-        if self._steps[optimizer].bit_count() > 1:
+        earlier = self._steps.get(optimizer, 0)
+        self._steps[optimizer] = earlier + 1
+        if earlier & (earlier + 1):
             return
         known = {id(each) for model in self._models.values() for each in model.parameters}
         wanted = [id(each) for each in optimizers.trained(optimizer) if is_sharded(each) and id(each) not in known]
-        roots = layers.find_roots() if wanted else []
-        root_of = {id(each): root for root in roots for each in layers.sharded_parameters(root)}
-        for root in (root_of[each] for each in wanted if each in root_of):  # This order is the same on all ranks.
+        for root in layers.find_roots(wanted) if wanted else []:
             if root not in self._seen:
                 self._notice(root, HsdpModel if layers.has_replicas(root) else FsdpModel)
                 root.register_forward_pre_hook(_before_forward, prepend=True)
+                if isinstance(self._models.get(root), FsdpModel):  # It may train through another method than forward().
+                    with torch.enable_grad():
+                        self.before_forward(root)
 
     def norm_growth(self, gradients: list[torch.Tensor]) -> float:
         return self._training.norm_growth(gradients)

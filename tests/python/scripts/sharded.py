@@ -175,6 +175,30 @@ def a_tensor_that_lags_travels_wider():
     return run
 
 
+@case
+def swaps_weights_inside_a_pass():
+    run = Run()
+
+    def run_teacher(*_):
+        run.weight.data.neg_()
+        with torch.no_grad():
+            run.model[2](torch.zeros(101))
+        assert run.used.pop().equal(whole(run.weight))
+        run.weight.data.neg_()
+
+    run.model[3].register_forward_pre_hook(run_teacher)
+    return run.train(steps=12)
+
+
+@case
+def keeps_pruned_weights_zero():
+    run = Run()
+    run.weight.detach().to_local().tril_(50)
+    run.train(lambda: [run.backward(), run.weight.grad.to_local().tril_(50), run.optimizer.step()], 6)
+    assert (run.used[0] == 0).equal(whole(run.weight) == 0)
+    return run
+
+
 class Lora(nn.Linear):
     def __init__(self):
         super().__init__(512, 512)

@@ -56,6 +56,10 @@ class ChangeWatch:
         self._is_edited = self._is_edited | (present != self._expected) | is_written
         return present
 
+    def has_changed(self) -> Tensor:
+        """Returns whether the shard has other values than at the last take()."""
+        return self._fingerprint() != self._taken
+
     def accept_update(self) -> None:
         self._expected = self._fingerprint()
         self._version = self._record.sharded_param._version

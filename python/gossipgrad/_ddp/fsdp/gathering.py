@@ -19,6 +19,7 @@ from .layers import Layer
 from .weight_copy import CopiedTensor, WeightCopy, gathered_dtype
 
 _HOST = torch.device("cpu")
+_CAREFUL_PASSES = 2  # These show whether a program edits weights inside its forward pass.
 _SCRATCH_LAYERS = 4  # The buffers of a message take up to so many times the largest gathered layer.
 
 
@@ -42,9 +43,12 @@ class Gathering:
         self._home = _HOST
         self._is_in_forward = False
         self._is_fresh = False  # The present forward pass has refreshed all layers.
+        self._passes = 0  # That have done so.
+        self._is_evaluating = False
 
     def before_forward(self, *_: object) -> None:
         self._is_in_forward = True
+        self._is_evaluating = not torch.is_grad_enabled()
         self._is_fresh = False
 
     def after_forward(self, *_: object) -> None:
@@ -93,11 +97,11 @@ class Gathering:
             lack = f"rank {homes.index(None)} has no room for {megabytes:,} MB of the copy of the weights"
             return say(f"compressing only gradients: {f'{COPY_VARIABLE}=off' if 'off' in places else lack}")
         self._home = home
-        self._copy = WeightCopy(collectives)
         self.copy_bytes = size
         where = "host memory" if home == _HOST else "GPU memory"
         say(f"sending only changes of the weights, to a copy that takes {megabytes:,} MB of this rank's {where}")
         with self._working():
+            self._copy = WeightCopy(collectives)
             for layer in plain:
                 self._allocate(layer)
 
@@ -127,12 +131,25 @@ class Gathering:
         with self._working():
             if any(tensor.rows.dtype != gathered_dtype(tensor.record) for tensor in layer.copied):
                 self._allocate(layer)
-            if self._is_in_forward and not self._is_fresh:
-                self._copy.refresh([each.copied for each in self._used])
-                self._is_fresh = True
-            elif layer.copied[0].is_new or not (self._is_in_forward or is_in_backward()):
-                self._copy.refresh([layer.copied])
+            self._refresh(self._copy, layer)
             column = self._copy.column(layer.copied, output.dtype)
         with self._collectives.on_own_stream():
             self._collectives.assemble(column, output)
         return True
+
+    def _refresh(self, copy: WeightCopy, layer: Layer) -> None:
+        """Refreshes all layers at the start of a forward pass. Where that may not do, each is refreshed at its use."""
+        had_found_stale = copy.has_found_stale
+        if self._is_in_forward and not self._is_fresh:
+            copy.refresh([each.copied for each in self._used])
+            self._is_fresh = True
+            self._passes += 1
+            if copy.has_found_stale and not had_found_stale:
+                say("an edit of weights inside the last forward pass did not affect that pass; further ones will")
+            return
+        is_due = copy.has_found_stale or layer.copied[0].is_new
+        if self._is_in_forward and not is_due:
+            copy.check(layer.copied)
+            is_due = self._is_evaluating or self._passes <= _CAREFUL_PASSES
+        if is_due or not (self._is_in_forward or is_in_backward()):
+            copy.refresh([layer.copied])

@@ -37,10 +37,19 @@ def sharded_parameters(root: Any) -> list[Any]:
     return [record.sharded_param for group in modules_by_group(root) for record in group.fsdp_params]
 
 
-def find_roots() -> list[Any]:
-    """Returns the models that have run a pass, in any order. fully_shard() has no hook that would announce one."""
+def find_roots(parameter_ids: list[int]) -> list[Any]:
+    """Returns the models of an optimizer's parameters that have run a pass, in the same order on all ranks.
+
+    fully_shard() has no hook that would announce a model. If the parameters are master weights, it returns the only
+    model that can train.
+    """
+    gc.collect()  # Otherwise some ranks would still find a dropped model.
     kind = getattr(sys.modules.get("torch.distributed.fsdp"), "FSDPModule", ())
-    return [each for each in gc.get_objects() if issubclass(type(each), kind) and each._get_fsdp_state()._is_root]
+    roots = [each for each in gc.get_objects() if issubclass(type(each), kind) and each._get_fsdp_state()._is_root]
+    root_of = {id(each): root for root in roots for each in sharded_parameters(root) if each.requires_grad}
+    trainable = set(root_of.values())
+    owners = dict.fromkeys(root_of[each] for each in parameter_ids if each in root_of)
+    return list(trainable if len(trainable) == 1 else owners)
 
 
 def has_replicas(root: Any) -> bool:

@@ -24,6 +24,7 @@ from .collectives import ShardCollectives
 
 MAX_ERROR = 0.005  # Of a tensor's norm.
 _MIN_BITS = 2  # With one, the copy would lag by most of an update.
+_PRUNED_SHARE = 0.01  # A tensor with more zeros travels exactly, since noise would fill them.
 _WINDOW_BYTES = 1 << 28  # No further message begins while so much is being received.
 
 
@@ -59,23 +60,24 @@ class CopiedTensor:
         return self.on_device(self.record._sharded_param_data)
 
     def measure(self, machine: int) -> Tensor:
-        """Returns this rank's terms of the four figures that choose_bits() takes."""
+        """Returns this rank's terms of the five figures that choose_bits() takes."""
         flags = torch.stack(self.watch.take()).float()
         if not (self.matrix.is_coded and self.record.sharded_param.requires_grad):
-            return torch.cat([flags, torch.zeros_like(flags)])
+            return torch.cat([flags, flags.new_zeros(3)])
         shard = self.shard
         lag = shard - self.on_device(self.rows[machine])
         norms = torch._foreach_norm([lag, shard], 2, torch.promote_types(lag.dtype, torch.float32))
-        return torch.cat([flags, torch.stack(norms).float().square()])
+        excess_zeros = (1 - _PRUNED_SHARE) * self.record.sharded_size.numel() - shard.count_nonzero().float()
+        return torch.cat([flags, torch.stack(norms).float().square(), excess_zeros[None]])
 
     def choose_bits(self, fewest: int, figures: Sequence[float]) -> int | None:
         """Returns the width of its next message: DDP_BITS for the values themselves, or None if it needs none."""
-        changes, edits, lag_squares, squares = figures
+        changes, edits, lag_squares, squares, excess_zeros = figures
         needs_exact = self.is_new or edits > 0
         self.is_new = False
         if not changes and not (needs_exact and self.error > 0):
             return None
-        if not needs_exact and 0 < squares < math.inf:
+        if not needs_exact and excess_zeros <= 0 and 0 < squares < math.inf:
             for bits in sorted(WIDTHS):
                 self.error = math.sqrt(MISSED_SHARES[bits] * lag_squares / squares)
                 if bits >= fewest and 0 < self.error <= MAX_ERROR:
@@ -100,12 +102,19 @@ class WeightCopy:
     def __init__(self, collectives: ShardCollectives) -> None:
         self._collectives = collectives
         self._queue = collections.deque[_Message]()
+        self.has_found_stale = False  # On any rank, as of the last refresh.
+        self._stale_count = torch.zeros((), dtype=torch.float32, device=collectives.ranks.device)
+
+    def check(self, layer: Sequence[CopiedTensor]) -> None:
+        """Notes whether this rank's shards have changed since their refresh. It waits for nothing."""
+        self._stale_count += torch.stack([tensor.watch.has_changed() for tensor in layer]).any()
 
     def refresh(self, layers: Sequence[Sequence[CopiedTensor]]) -> None:
         """Takes the layers in the order of their use. It waits for the device, and for one round trip."""
         self.finish()
         own = [tensor.measure(self._collectives.place.machine) for layer in layers for tensor in layer]
-        figures = iter(self._collectives.total(torch.stack(own)).tolist())
+        figures = iter(self._collectives.total(torch.stack([self._stale_count.expand_as(own[0]), *own])).tolist())
+        self.has_found_stale = any(next(figures))
         fewest = max(self._collectives.bits, _MIN_BITS)
         for layer in layers:
             if widths := [(tensor, bits) for tensor in layer if (bits := tensor.choose_bits(fewest, next(figures)))]:
