@@ -94,6 +94,7 @@ nav:
       - job-file.md
       - ggctl.md
       - reference/uploads.md
+      - reference/collectives.md
       - environment.md
       - metrics.md
       - page.md
@@ -129,6 +130,8 @@ nav:
       - benchmarks/README.md
       - benchmarks/bits.md
       - benchmarks/ggrun.md
+      - benchmarks/fsdp.md
+      - benchmarks/sign-mean.md
       - benchmarks/public-programs.md
       - benchmarks/pytorch.md
       - benchmarks/frameworks.md

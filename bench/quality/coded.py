@@ -42,7 +42,7 @@ class Machines:
         if is_due(serial):
             sums = torch.tensor([rank.take_squares() for rank in self._ranks]).sum(0).tolist()
             for weight, row in zip(self._weights, sums, strict=True):
-                self.noise.record(weight, *row)
+                self.noise.record(id(weight), *row)
         return gradients[0]
 
 

@@ -15,6 +15,7 @@ import triton
 import triton.language as tl
 from torch import Tensor
 
+from .._base.triton_bfloat16 import from_bfloat16, to_bfloat16
 from .reference import GRID_STEPS, KEPT_SHARES
 from .tiles import MAX_SIDE, Table
 
@@ -45,18 +46,6 @@ def _hadamard(blocks: tl.tensor) -> tl.tensor:
         product = tl.dot(tl.reshape(blocks, (256, 16)), matrix, input_precision="ieee")
         blocks = tl.reshape(tl.permute(tl.reshape(product, (16, 16, 16)), (0, 2, 1)), (16, 256))
     return blocks
-
-
-@triton.jit
-def _from_bfloat16(bits: tl.tensor) -> tl.tensor:
-    return (bits.to(tl.int32) << 16).to(tl.float32, bitcast=True)
-
-
-@triton.jit
-def _to_bfloat16(values: tl.tensor) -> tl.tensor:
-    """Rounds to nearest even, and returns the bits."""
-    bits = values.to(tl.int32, bitcast=True)
-    return tl.where(values == values, (bits + 0x7FFF + ((bits >> 16) & 1)) >> 16, 0x7FC0).to(tl.int16)
 
 
 @triton.jit
@@ -106,7 +95,7 @@ def _read_feedback(
 ) -> tl.tensor:
     rows, columns, _ = _shape(tile)
     is_read = (row < tl.where(is_used, rows, 0)) & (column < columns)
-    return _from_bfloat16(tl.load(feedback + row * columns + column, is_read, 0))
+    return from_bfloat16(tl.load(feedback + row * columns + column, is_read, 0))
 
 
 @triton.jit
@@ -180,12 +169,12 @@ def _encode_blocks(
     codes = (rotated * _inverse(tl.sqrt(squares / 256) * step) + (1 << (bits - 1))).to(tl.int32)
     codes = tl.where(is_sent, tl.minimum(tl.maximum(codes, 0), (1 << bits) - 1), 0)
     levels = (2 * codes - ((1 << bits) - 1)).to(tl.float32)
-    scale = _to_bfloat16(tl.where(is_sent, squares * _inverse(tl.sum(rotated * levels, 1))[:, None] / 256, 0.0))
+    scale = to_bfloat16(tl.where(is_sent, squares * _inverse(tl.sum(rotated * levels, 1))[:, None] / 256, 0.0))
     tl.store(block_scales + block, scale, block < blocks)
     shifted = codes << (tl.arange(0, 256)[None, :] // (32 * bits) * bits)
     packed = tl.sum(tl.reshape(shifted, (16, 8 // bits, 32 * bits)), 1)
     tl.store(packed_codes + block * (32 * bits) + tl.arange(0, 32 * bits)[None, :], packed.to(tl.uint8), block < blocks)
-    return _hadamard(levels) * _from_bfloat16(scale)
+    return _hadamard(levels) * from_bfloat16(scale)
 
 
 @triton.jit(do_not_specialize=["seed", "message_bytes", "has_feedback"])
@@ -242,7 +231,7 @@ def encode_kernel(
         scale = _scale(tl.load(row_scales + row, row < rows, 0)) * _scale(tl.load(column_scales + column))
         sent = _encode_blocks(tile, block, wanted * _inverse(scale) * signs, message, bits, step) * signs * scale
         squares += tl.sum((sent - own) * (sent - own), 1)
-        kept = _to_bfloat16((wanted - sent) * (kept_share * unit))
+        kept = to_bfloat16((wanted - sent) * (kept_share * unit))
         tl.store(feedback + index, kept, row < rows * has_feedback)
     tl.store(noise + tl.program_id(0), tl.sqrt(tl.sum(squares)) * unit)
 
@@ -257,7 +246,7 @@ def _decode_blocks(
     packed = tl.load(packed_codes + block * (32 * bits) + place % (32 * bits), block < blocks, 0)
     codes = (packed.to(tl.int32) >> (place // (32 * bits) * bits)) & ((1 << bits) - 1)
     rotated = _hadamard((2 * codes - ((1 << bits) - 1)).to(tl.float32))
-    balanced = rotated * _signs(seed, tl.load(tile)) * _from_bfloat16(tl.load(block_scales + block, block < blocks, 0))
+    balanced = rotated * _signs(seed, tl.load(tile)) * from_bfloat16(tl.load(block_scales + block, block < blocks, 0))
     index = block * 256 + place
     unit = tl.load(message.to(tl.pointer_type(tl.float32)))
     row_scale = _scale(tl.load(row_scales + index // columns, index < rows * columns, 0)) * unit
@@ -294,7 +283,7 @@ def decode_kernel(
             is_finite = tl.abs(total) < float("inf")
             total = tl.where(is_finite, tl.minimum(tl.maximum(total, -65504.0), 65504.0), total)
         if values.dtype.element_ty == tl.bfloat16:
-            tl.store(places, _to_bfloat16(total).to(tl.bfloat16, bitcast=True), index < rows * columns)
+            tl.store(places, to_bfloat16(total).to(tl.bfloat16, bitcast=True), index < rows * columns)
         else:
             tl.store(places, total, index < rows * columns)
 

@@ -9,7 +9,6 @@ from typing import Any, NamedTuple
 
 import torch
 from torch import Tensor
-from torch.utils.weak import WeakIdKeyDictionary
 
 from .._base.dtensor import local
 
@@ -30,20 +29,21 @@ class Noise:
     """Knows the noise in each parameter's gradient. Ranks that record the same figures correct in the same way."""
 
     def __init__(self) -> None:
-        self._estimates: Any = WeakIdKeyDictionary()
+        # The keys are ids, since torch cannot move a sharded model whose parameters have weak references.
+        self._estimates: dict[int, _Estimate] = {}
 
-    def record(self, parameter: Tensor, squares: float, noise_squares: float) -> None:
+    def record(self, parameter_id: int, squares: float, noise_squares: float) -> None:
         """Ignores a gradient that is zero or not finite."""
         if not (0 < squares < math.inf and math.isfinite(noise_squares)):
             return
         share = min(noise_squares / squares, _MAX_CORRECTED_SHARE)
-        if parameter in self._estimates:
-            share = (share + self._estimates[parameter].noise_share) / 2
-        self._estimates[parameter] = _Estimate(squares, share)
+        if parameter_id in self._estimates:
+            share = (share + self._estimates[parameter_id].noise_share) / 2
+        self._estimates[parameter_id] = _Estimate(squares, share)
 
     def growth(self, coded: Iterable[Tensor]) -> float:
         """Returns the factor by which the noise has raised the norm of these parameters' gradients."""
-        found = [self._estimates[each] for each in coded if each in self._estimates]
+        found = [self._estimates[id(each)] for each in coded if id(each) in self._estimates]
         signal = math.fsum(each.squares * (1 - each.noise_share) for each in found)
         return math.sqrt(math.fsum(each.squares for each in found) / signal) if signal else 1.0
 
@@ -56,17 +56,17 @@ class Noise:
         # GradScaler calls a fused optimizer after an overflow too, and leaves the skipping to it.
         if not self._estimates or not is_corrected_adam(optimizer) or getattr(optimizer, "found_inf", None):
             return
-        known = {id(each) for each in coded if each in self._estimates}
+        known = {id(each) for each in coded if id(each) in self._estimates}
         for group in optimizer.param_groups:
             stepped = [each for each in group["params"] if each.grad is not None and id(each) in known]
-            noisy = [each for each in stepped if self._estimates[each].noise_share and not each.is_complex()]
+            noisy = [each for each in stepped if self._estimates[id(each)].noise_share and not each.is_complex()]
             for dtype in {each.dtype for each in noisy}:  # Only a list of one type takes torch's fused path.
                 self._correct_moments(optimizer, group, [each for each in noisy if each.dtype == dtype])
 
     def _correct_moments(self, optimizer: Any, group: dict[str, Any], parameters: list[Any]) -> None:
         moments = [local(optimizer.state[each]["exp_avg_sq"]) for each in parameters]
         gradients = [local(each.grad) for each in parameters]
-        shares = [self._estimates[each].noise_share for each in parameters]
+        shares = [self._estimates[id(each)].noise_share for each in parameters]
         factors = [-(1 - float(group["betas"][1])) * share for share in shares]
         if not group["weight_decay"] or group.get("decoupled_weight_decay", type(optimizer) is torch.optim.AdamW):
             torch._foreach_addcmul_(moments, gradients, gradients, factors)

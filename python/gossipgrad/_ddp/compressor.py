@@ -5,12 +5,10 @@ from __future__ import annotations
 
 import abc
 import dataclasses
-import weakref
 from typing import Any, Generic, TypeVar
 
 import torch
 import torch.distributed as dist
-from torch import Tensor
 
 from .._coded.kernels import check, kernels_for
 from .._coded.mean import CodedMean
@@ -32,7 +30,7 @@ _Mean = TypeVar("_Mean", CodedMean, CodedScatter)
 class Bucket(Generic[_Mean]):
     """The state of one bucket at one width. Its model owns it."""
 
-    parameters: list[weakref.ref[Tensor]]
+    parameter_ids: list[int]
     mean: _Mean
 
 
@@ -88,9 +86,8 @@ class Compressor(abc.ABC):
         sums = torch.tensor(own, dtype=torch.float64, device=self.ranks.device)
         dist.all_reduce(sums, group=self.ranks.group)
         rows = sums.tolist()
-        for reference, row in zip((each for bucket in buckets for each in bucket.parameters), rows):
-            if (parameter := reference()) is not None:
-                noise.record(parameter, *row)
+        for parameter_id, row in zip((each for bucket in buckets for each in bucket.parameter_ids), rows):
+            noise.record(parameter_id, *row)
         squares, noise_squares = map(sum, zip(*rows))
         return float(noise_squares / squares) if squares > 0 else 0.0
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
-import weakref
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
@@ -73,7 +72,7 @@ class Reducer(Compressor):
 
     def new_bucket(self, parameters: Sequence[Tensor], matrices: Sequence[Matrix]) -> Bucket[CodedMean]:
         mean = CodedMean(matrices, self.bits, self._place, self.ranks.device)
-        return Bucket([weakref.ref(each) for each in parameters], mean)
+        return Bucket([id(each) for each in parameters], mean)
 
     def start(self, bucket: Bucket[CodedMean], values: Tensor) -> None:
         """Begins to replace the values by their mean over all ranks. They are not to be touched before `finish`."""

@@ -33,7 +33,7 @@ class StepNoise:
     def record(self, squares: bytearray) -> None:
         """Takes two doubles for each weight: the squared norms of its mean gradient, and of the noise in that."""
         for weight, (mean, noise) in zip(self._weights, struct.iter_unpack("dd", squares)):
-            self._noise.record(weight, mean, noise)
+            self._noise.record(id(weight), mean, noise)
         if not self._corrects_clipping:
             self._corrects_clipping = True
             clipping.correct_by(self._norm_growth)

@@ -325,6 +325,14 @@ def without_a_copy():
 
 
 @case
+def moves_its_model():
+    run = Run(network(96)).train(steps=6)
+    run.optimizer.zero_grad()
+    run.model.cpu()
+    return run.train(steps=3)
+
+
+@case
 def frees_a_dropped_model():
     first = weakref.ref(Run().train(steps=5).model)
     run = Run().train(steps=5)

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import contextlib
 import functools
-import weakref
 from collections.abc import Iterator, Sequence
 from typing import Any
 
@@ -70,7 +69,7 @@ class ShardCollectives(Compressor):
 
     def new_bucket(self, parameters: Sequence[Tensor], shards: Sequence[Matrix]) -> Bucket[CodedScatter]:
         mean = CodedScatter(shards, self.bits, self.place, self.ranks.device)
-        return Bucket([weakref.ref(each) for each in parameters], mean)
+        return Bucket([id(each) for each in parameters], mean)
 
     def reduce_scatter(self, bucket: Bucket[CodedScatter], output: Tensor, gradients: Tensor, factor: float) -> None:
         """Sets the output to `factor` times the sum of this rank's shard. It overwrites the gradients."""
