@@ -191,6 +191,15 @@ def swaps_weights_inside_a_pass():
 
 
 @case
+def is_frozen_in_every_other_pass():
+    """As a GAN's discriminator is."""
+    run = Run().train(steps=6)
+    run.model.requires_grad_(False)
+    assert run.is_exact() != IS_COMPRESSED
+    return run
+
+
+@case
 def keeps_pruned_weights_zero():
     run = Run()
     run.weight.detach().to_local().tril_(50)

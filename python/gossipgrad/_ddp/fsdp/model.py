@@ -105,16 +105,18 @@ class FsdpModel(Wrapped):
     def after_update(self, optimizer: Any) -> None:
         for tensor in self._copied(optimizer):
             tensor.watch.accept_update()
+            tensor.is_trained |= tensor.record.sharded_param.requires_grad
 
     def remark(self) -> str:
         gathering = self._gathering()
-        if not gathering or not gathering.copy_bytes:
+        if not (gathering and gathering.copy_bytes and self._collectives):
             return ""
-        error = max((tensor.error for tensor in gathering.tensors() if not tensor.is_new), default=0)
-        state = f"is within {100 * error:.2g}% of each tensor"
-        if error == 0:
-            state = "travels exactly, as small tensors do and those that change outside optimizer.step()"
-        return f". The copy of the weights {state}"
+        machine = self._collectives.place.machine
+        norms = [each.norms(each.shard, machine) for each in gathering.tensors() if not (each.is_exact or each.is_new)]
+        if not norms:
+            return ". The weights travel exactly: they are small, pruned, or changed outside optimizer.step()"
+        error = max(lag / size if size else 0 for lag, size in torch.stack(norms).tolist())
+        return f". The copy of the weights is within {100 * error:.2g}% of each of this rank's shards"
 
     def _timed(self, method: Any, *args: Any, **kwargs: Any) -> Any:
         trains = self._on_backward and (torch.is_grad_enabled() or is_in_backward()) and not self._is_captured()

@@ -49,8 +49,9 @@ class CopiedTensor:
             shape, dtype=gathered_dtype(record), device=home, pin_memory=home.type != record.device.type
         )
         self.messages = 0  # So far. It seeds the next.
+        self.is_trained = False  # It has required a gradient in an update.
         self.is_new = True  # No refresh has included it yet.
-        self.error = math.inf  # As a share of the norm, expected after the last message. 0 if that was exact.
+        self.is_exact = False  # Its last message had the values themselves.
 
     def on_device(self, values: Tensor) -> Tensor:
         return values.to(self.record.device, non_blocking=True)
@@ -62,27 +63,30 @@ class CopiedTensor:
     def measure(self, machine: int) -> Tensor:
         """Returns this rank's terms of the five figures that choose_bits() takes."""
         flags = torch.stack(self.watch.take()).float()
-        if not (self.matrix.is_coded and self.record.sharded_param.requires_grad):
+        if not (self.matrix.is_coded and self.is_trained):
             return torch.cat([flags, flags.new_zeros(3)])
         shard = self.shard
-        lag = shard - self.on_device(self.rows[machine])
-        norms = torch._foreach_norm([lag, shard], 2, torch.promote_types(lag.dtype, torch.float32))
         excess_zeros = (1 - _PRUNED_SHARE) * self.record.sharded_size.numel() - shard.count_nonzero().float()
-        return torch.cat([flags, torch.stack(norms).float().square(), excess_zeros[None]])
+        return torch.cat([flags, self.norms(shard, machine).square(), excess_zeros[None]])
+
+    def norms(self, shard: Tensor, machine: int) -> Tensor:
+        """Returns the norms of the copy's error in this rank's shard, and of that shard."""
+        lag = shard - self.on_device(self.rows[machine])
+        return torch.stack(torch._foreach_norm([lag, shard], 2, torch.promote_types(lag.dtype, torch.float32))).float()
 
     def choose_bits(self, fewest: int, figures: Sequence[float]) -> int | None:
         """Returns the width of its next message: DDP_BITS for the values themselves, or None if it needs none."""
         changes, edits, lag_squares, squares, excess_zeros = figures
         needs_exact = self.is_new or edits > 0
         self.is_new = False
-        if not changes and not (needs_exact and self.error > 0):
+        if not changes and (self.is_exact or not needs_exact):
             return None
         if not needs_exact and excess_zeros <= 0 and 0 < squares < math.inf:
             for bits in sorted(WIDTHS):
-                self.error = math.sqrt(MISSED_SHARES[bits] * lag_squares / squares)
-                if bits >= fewest and 0 < self.error <= MAX_ERROR:
+                if bits >= fewest and 0 < MISSED_SHARES[bits] * lag_squares / squares <= MAX_ERROR**2:
+                    self.is_exact = False
                     return bits
-        self.error = 0.0
+        self.is_exact = True
         return DDP_BITS
 
 
