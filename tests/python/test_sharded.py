@@ -8,6 +8,8 @@ import pytest
 import torch
 from test_unchanged import GGRUN, TORCHRUN, TWO_BITS, on_one_machine, on_two_machines
 
+from gossipgrad._ddp.tuner import DDP_BITS, Step, Tuner
+
 if torch.__version__ < "2.9":
     pytest.skip("FSDP2 has its hooks from torch 2.9 on", allow_module_level=True)
 
@@ -33,6 +35,11 @@ def test_what_fsdp_promises_holds_under_compression(name, fsdp, compressed):
     assert ours["weights"] != fsdp[name]["weights"]
     assert not re.search("staying|returning|leaving", ours["said"])
     assert ("compressing only gradients" in ours["said"]) == (name == "without_a_copy")
+
+
+def test_one_bit_is_not_worth_its_noise_beside_the_weights():
+    tuner = Tuner(32, 0.05, sends_weights=True)
+    assert tuner.choose([Step(0, 23.4, 21.4)], [DDP_BITS, 8, 4, 2, 1]) == 2
 
 
 def test_the_place_of_the_copy_changes_no_bit(compressed):

@@ -49,6 +49,7 @@ class Wrapped:
     """A model whose gradients torch averages. It passes them to a Reducer while that has a width."""
 
     method = "DDP"  # What runs without compression.
+    sends_weights = False
     recodes_sums = True  # A gradient that accumulates over several reductions is coded in each.
     _serials = itertools.count()
 

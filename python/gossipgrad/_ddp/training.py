@@ -162,7 +162,7 @@ class Training:
         self._kind = _kind(first)
         self._replicas = first.find_replicas(self._is_forced)
         codec_seconds = _CODEC_STEP_SECONDS + sum(model.codec_seconds(len(self._replicas[0])) for model in reduced)
-        self._tuner = Tuner(8 * max(dtype.itemsize for dtype in first.dtypes), codec_seconds)
+        self._tuner = Tuner(8 * max(dtype.itemsize for dtype in first.dtypes), codec_seconds, first.sends_weights)
         self._floor = review.BitsFloor(first.recodes_sums)
         self._restart_window(first.ranks.device)
 

@@ -26,6 +26,8 @@ _CHANGES = (1.25, 3.0)  # The factors by which a step, or its wait, must differ 
 _MIN_WAIT_SHARE = 0.01  # Of a step. Shorter waits count as equal.
 _TRIAL_SHARE = 0.01  # Of the time, for trials of more bits that no forecast favours.
 _SCALE_BITS = 0.2  # These travel with each value.
+_GATHERED_BITS = 32  # FSDP usually gathers 16-bit weights twice in a step.
+_WEIGHT_BITS = 4  # The bound on their error often keeps coded weights at this width.
 
 
 class Step(NamedTuple):
@@ -39,13 +41,14 @@ class Step(NamedTuple):
 class Tuner:
     """`bits` is the present choice. `step_seconds` and `wait_seconds` describe the steps before the last choice."""
 
-    def __init__(self, gradient_bits: int, codec_seconds: float) -> None:
+    def __init__(self, gradient_bits: int, codec_seconds: float, sends_weights: bool = False) -> None:
         self.bits = DDP_BITS
         self.step_seconds = 0.0
         self.wait_seconds = 0.0
         self.has_decided = False
         self._gradient_bits = gradient_bits
         self._codec_seconds = codec_seconds
+        self._sends_weights = sends_weights
         self._has_compressed = False
         self._steps = collections.deque[Step](maxlen=WINDOW)
         self._measured: dict[int, float] = {}  # The seconds of a step, by its bits.
@@ -122,4 +125,6 @@ class Tuner:
         return self.step_seconds - self.wait_seconds + link + (0 if bits == DDP_BITS else codec)
 
     def _wire_bits(self, bits: int) -> float:
-        return self._gradient_bits if bits == DDP_BITS else bits + _SCALE_BITS
+        if bits == DDP_BITS:
+            return self._gradient_bits + (_GATHERED_BITS if self._sends_weights else 0)
+        return bits + _SCALE_BITS + (max(bits, _WEIGHT_BITS) + _SCALE_BITS if self._sends_weights else 0)

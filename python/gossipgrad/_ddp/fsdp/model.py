@@ -31,6 +31,7 @@ class FsdpModel(Wrapped):
     """Codes FSDP's reduce-scatters, and lets a Gathering serve its all-gathers."""
 
     method = "FSDP"
+    sends_weights = True
     recodes_sums = False
 
     def __init__(self, root: Any, timer: StepTimer) -> None:
