@@ -78,6 +78,7 @@ class BoundWorkers(ClusterTest):
         self.team.ggctl("apply", "-f", self.long_job(), "--name=run", *settings)
         pods = [self.pod(name, "--fail-points=step=sleep(20)") for name in ("a", "b")]
         self.team.ggctl("wait", "run", "--for=step>20")
+        self.assertEqual(self.team.status("run")["reason"], "training on 2 workers")
         for pod in pods:
             pod.terminate()
         self.assertEqual([pod.wait(60) for pod in pods], [TERMINATED, TERMINATED])

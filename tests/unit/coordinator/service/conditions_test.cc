@@ -50,9 +50,9 @@ TEST_F(ConditionsTest, AJobThatWaitsHasDoneSoSinceItsSubmission) {
 TEST_F(ConditionsTest, APausedJobHasRunUntilThePause) {
   Train(10, 20);
   EXPECT_EQ(Of("Scheduled"), "True WorkersAssigned 10");
-  EXPECT_EQ(Of("Running"), "True Training 20");
+  EXPECT_EQ(Of("Running"), "True NoStepYet 20");
   Apply(event::PauseWished{"j-1", At(25), true, ""}, &state_);
-  EXPECT_EQ(Of("Running"), "True Training 20");
+  EXPECT_EQ(Of("Running"), "True NoStepYet 20");
   EXPECT_EQ(Of("Paused"), "False Pausing 25");
   Apply(event::JobPaused{"j-1", At(30), "", {}}, &state_);
   // What is noted later is no transition.
@@ -64,7 +64,7 @@ TEST_F(ConditionsTest, APausedJobHasRunUntilThePause) {
   EXPECT_EQ(Of("Running"), "False NotPrepared 30");
   EXPECT_EQ(Of("Paused"), "none");
   Train(50, 60);
-  EXPECT_EQ(Of("Running"), "True Training 60");
+  EXPECT_EQ(Of("Running"), "True NoStepYet 60");
 }
 
 TEST_F(ConditionsTest, AJobThatWasPausedWhileItWaitedHasNeverRun) {
