@@ -105,7 +105,7 @@ def test_daemons_serve_with_the_rendered_flags_and_helm_test_passes(profile, tmp
 
 def test_a_worker_of_a_job_ends_with_0_when_it_has_trained(tmp_path):
     objects = on_free_ports("job")
-    served = [item for item in render("minimal") if item["kind"] == "ConfigMap"]
+    served = [item for item in render("minimal") if "smoke.yaml" in item.get("data", {})]
     with Node(objects, tmp_path) as node:
         node.start("coordinator", "train-coordinator-0")
         node.start("worker", "train-worker-0")
