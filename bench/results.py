@@ -42,12 +42,14 @@ def positives(text: str) -> list[int]:
     return [positive(word) for word in text.split(",")]
 
 
-def parser_for(name: str, description: str | None, parts: Sequence[str]) -> argparse.ArgumentParser:
+def parser_for(
+    name: str, description: str | None, parts: Sequence[str], workers: str = "4,8"
+) -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog=f"scripts/bench {name}", description=description)
     add = parser.add_argument
     add("--bin", type=Path, default=ROOT / "build/release/bin", help=argparse.SUPPRESS)
     add("--only", type=some_of(parts), default=parts, metavar="PARTS", help=f"some of {','.join(parts)}")
-    add("--workers", type=positives, default=[4, 8], help="default: 4,8")
+    add("--workers", type=positives, default=positives(workers), help=f"default: {workers}")
     add("--seeds", type=positive, default=1, help="run each case with this many seeds; the tables show medians")
     add("--again", action="store_true", help="also repeat the chosen runs that the file already has")
     add("--out", type=Path, default=ROOT / f"build/bench/{name}.json", help=f"default: build/bench/{name}.json")
