@@ -118,6 +118,11 @@ Group Usable(const ClusterState& state, const Job& job, Group idle, bool settled
   return usable;
 }
 
+bool HasWaitingJob(const ClusterState& state) {
+  const auto waits = [](const auto& entry) { return entry.second.state == JobState::kPending; };
+  return std::ranges::any_of(state.jobs, waits);
+}
+
 // What keeps workers for waiting jobs.
 struct Claims {
   // CountByTransport, by what waiting jobs need of a worker.
@@ -128,6 +133,7 @@ struct Claims {
 
   Claims(const ClusterState& state, absl::Time now)
       : settled(now - state.last_registration >= state.options.settle) {
+    if (!HasWaitingJob(state)) return;
     for (const auto& [id, worker] : state.workers) {
       if (!worker.info.bound_job.empty()) with_bound_workers.insert(worker.info.bound_job);
     }
@@ -417,8 +423,7 @@ bool ServesOneScript(const WorkerInfo& worker) {
 }
 
 Decision Place(const ClusterState& state, absl::Time now) {
-  const auto waits = [](const auto& entry) { return entry.second.state == JobState::kPending; };
-  if (std::ranges::none_of(state.jobs, waits)) return {};
+  if (!HasWaitingJob(state)) return {};
   const Census census(state);
   const std::map<std::string, Group> idle = IdleByTransport(state, now);
   const Claims claims(state, now);
