@@ -21,6 +21,7 @@ enum class ErrorCause {
   kDivergence,  // of kInternal: the replica is not finite, and nothing is broken
   kSilence,     // of kDeadlineExceeded: a partner was waited for in vain
   kScript,      // of any code: the user's program has failed, and might not on another try
+  kLeaving,     // of kAborted: the worker is ending with its state intact, and training is not over
 };
 absl::Status WithCause(absl::Status status, ErrorCause cause);
 bool HasCause(const absl::Status& status, ErrorCause cause);

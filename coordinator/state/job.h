@@ -475,7 +475,8 @@ struct JobDigest {
 struct ScriptFailures {
   int count = 0;
   absl::Time last;
-  std::string error;  // The last, without its digits.
+  std::string error;                                   // The last, without its digits.
+  absl::StatusCode code = absl::StatusCode::kUnknown;  // The code of the last error.
   friend bool operator==(const ScriptFailures&, const ScriptFailures&) = default;
 };
 

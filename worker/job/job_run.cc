@@ -19,7 +19,6 @@
 #include "worker/elastic/batch_shares.h"
 #include "worker/exchange/schedule_of.h"
 #include "worker/job/job_files.h"
-#include "worker/train/leaving.h"
 
 namespace gg {
 namespace {
@@ -222,7 +221,7 @@ JobRun::Next JobRun::Train() {
   if (outcome->kind == Kind::kSuspended && !orders_.stop().ok()) return JobRunState::kStopping;
   if (outcome->kind == Kind::kCheckpointDue) return NextInterval(Occasion::kCheckpoint);
   if (outcome->kind == Kind::kDiverged) here().reporter->OnSickness(cause_);
-  if (IsLeaving(cause_) && HandsOver() && here().view.size() == 1) {
+  if (HasCause(cause_, ErrorCause::kLeaving) && HandsOver() && here().view.size() == 1) {
     // Waiting for a successor would use up the script's grace period, so the model is saved now.
     orders_.KeepState();
     orders_.AllowHandover(false);

@@ -19,7 +19,6 @@
 #include "worker/script/replica/script_codec.h"
 #include "worker/script/round_end.h"
 #include "worker/train/checkpoint_due.h"
-#include "worker/train/leaving.h"
 #include "worker/train/step_metrics.h"
 
 namespace gg {
@@ -89,7 +88,10 @@ class ScriptStepper final : public Stepper {
   }
 
   absl::StatusOr<StepOutcome> Step(uint64_t position) override {
-    if (script_.request().keys.contains("leaving")) return LeavingError();
+    if (script_.request().keys.contains("leaving")) {
+      return WithCause(absl::AbortedError("the script has left its loop after SIGTERM"),
+                       ErrorCause::kLeaving);
+    }
     const absl::Time begin = view_.clock->Now();
     const absl::Duration computed = context_.phases->total(Phase::kForward);
     reader_.BeginStep(position);

@@ -17,9 +17,9 @@ constexpr int64_t kMaxWorkersWithOneError = 3;
 
 // Returns whether a DDP program has just failed at its first start, before any step.
 bool HasFailedAtFirstStart(const Job& job, absl::Time now) {
-  const std::string code = absl::StatusCodeToString(absl::StatusCode::kFailedPrecondition);
   return std::ranges::any_of(job.script_failures, [&](const auto& of) {
-    return of.second.error.starts_with(code) && now - of.second.last <= kSameErrorTime;
+    return of.second.code == absl::StatusCode::kFailedPrecondition &&
+           now - of.second.last <= kSameErrorTime;
   });
 }
 
@@ -67,7 +67,7 @@ Decision OnScriptFailed(const ClusterState& state, const Job& job, const WorkerL
   const std::string& id = job.members[loss.rank].worker.worker_id;
   const auto known = job.script_failures.find(id);
   ScriptFailures failures{known == job.script_failures.end() ? 1 : known->second.count + 1, now,
-                          loss.how};
+                          loss.how, loss.code};
   std::erase_if(failures.error, absl::ascii_isdigit);  // Ranks, steps and sizes differ by worker.
   Decision decision;
   decision.events.emplace_back(event::ScriptFailed{job.id, id, failures, traceback});

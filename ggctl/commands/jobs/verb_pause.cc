@@ -6,7 +6,6 @@
 #include <optional>
 
 #include "absl/status/statusor.h"
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "ggctl/client/follow.h"
@@ -44,9 +43,17 @@ double SecondsToCheckpoint(const v1::Job& job) {
   return (due - step) / (total - step) * p.eta_seconds();
 }
 
+// Returns whether the job is paused at a checkpoint that has yet to reach the coordinator.
+bool LacksUpload(const v1::Job& job) {
+  const auto whole =
+      std::find_if(job.checkpoints().rbegin(), job.checkpoints().rend(),
+                   [](const v1::Checkpoint& one) { return one.replicas() == one.workers(); });
+  return job.state() == v1::JOB_STATE_PAUSED && job.spec().checkpoint().upload() &&
+         whole != job.checkpoints().rend() && !whole->uploaded();
+}
+
 std::string Told(const v1::Job& job) {
-  if (!IsPausing(job))
-    return absl::StrContains(job.reason(), "not at the coordinator") ? job.reason() : "paused";
+  if (!IsPausing(job)) return LacksUpload(job) ? job.reason() : "paused";
   const double seconds = SecondsToCheckpoint(job);
   return absl::StrCat("pauses at its next checkpoint",
                       seconds < 0 ? "" : absl::StrCat(", in about ", ShortDuration(seconds)));
@@ -54,12 +61,7 @@ std::string Told(const v1::Job& job) {
 
 // Its workers' machines are still needed.
 bool IsUploading(const v1::Job& job) {
-  const auto whole =
-      std::find_if(job.checkpoints().rbegin(), job.checkpoints().rend(),
-                   [](const v1::Checkpoint& one) { return one.replicas() == one.workers(); });
-  if (job.state() != v1::JOB_STATE_PAUSED || !job.spec().checkpoint().upload() ||
-      whole == job.checkpoints().rend() || whole->uploaded())
-    return false;
+  if (!LacksUpload(job)) return false;
   return std::none_of(job.events().begin(), job.events().end(),
                       [](const v1::JobEvent& event) { return event.reason() == "UploadFailed"; });
 }

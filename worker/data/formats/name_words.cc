@@ -89,7 +89,8 @@ bool AreSplitPair(absl::string_view a, absl::string_view b) {
          SubjectOf(a) == SubjectOf(b);
 }
 
-std::string WhyNotClasses(const std::vector<std::string>& names) {
+std::optional<NotClasses> WhyNotClasses(const std::vector<std::string>& names) {
+  using Kind = NotClasses::Kind;
   constexpr size_t kMaxCompared = 64;
   std::vector<std::string> suspects;
   for (const std::string& name : names) {
@@ -100,11 +101,12 @@ std::string WhyNotClasses(const std::vector<std::string>& names) {
     for (const std::string& b : suspects) {
       if (a == b || SubjectOf(a) != SubjectOf(b)) continue;
       const std::string both = absl::StrCat(a, " and ", b, " look like ");
-      if (AreSplitPair(a, b)) return both + "splits";
-      if (IsPartName(a) && IsPartName(b)) return both + "parts of a download";
+      if (AreSplitPair(a, b)) return NotClasses{Kind::kSplits, both + "splits"};
+      if (IsPartName(a) && IsPartName(b))
+        return NotClasses{Kind::kOther, both + "parts of a download"};
       if (HasAnyOf(a, kImageWords) && !IsMaskName(a) && IsMaskName(b) &&
           (names.size() <= 3 || b.back() == 's')) {
-        return both + "images and their masks";
+        return NotClasses{Kind::kMasks, both + "images and their masks"};
       }
     }
   }
@@ -115,10 +117,10 @@ std::string WhyNotClasses(const std::vector<std::string>& names) {
                                         "testing", "val", "validation"});
     if (storage || HasWord(name, {"unlabeled", "unlabelled", "unsorted", "thumbnails"}) ||
         absl::c_linear_search(kFigureDirectories, name)) {
-      return absl::StrCat(name, " does not look like a class");
+      return NotClasses{Kind::kOther, absl::StrCat(name, " does not look like a class")};
     }
   }
-  return "";
+  return std::nullopt;
 }
 
 }  // namespace gg

@@ -27,8 +27,15 @@ bool IsMaskName(absl::string_view name);
 // Two splits of one set, as "cars_train" and "cars_test" are, and "train" and "test_tube" are not.
 bool AreSplitPair(absl::string_view a, absl::string_view b);
 
-// Why these names seem to be no classes: "a and b look like splits". Empty if they may be classes.
-std::string WhyNotClasses(const std::vector<std::string>& names);
+// What a set of names seems to stand for, if not for classes.
+struct NotClasses {
+  enum class Kind { kSplits, kMasks, kOther };
+  Kind kind = Kind::kOther;
+  std::string message;  // For example, "a and b look like splits".
+};
+
+// Returns why these names seem to be no classes, or nothing if they may be classes.
+std::optional<NotClasses> WhyNotClasses(const std::vector<std::string>& names);
 
 }  // namespace gg
 

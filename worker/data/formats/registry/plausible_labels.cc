@@ -96,9 +96,9 @@ void CheckClassNames(OpenedData& data) {
 void CheckClassDirectories(OpenedData& data) {
   const std::string& root = data.class_root;
   const std::vector<std::string>& classes = data.train->class_names;
-  if (const std::string why = WhyNotClasses(classes); !why.empty()) {
+  if (const auto why = WhyNotClasses(classes)) {
     return WarnOfData(
-        data, absl::StrCat(root, ": its directories are taken as the classes, but ", why),
+        data, absl::StrCat(root, ": its directories are taken as the classes, but ", why->message),
         "set data.path to the directory of the classes or to a table of labels, or move "
         "away what is no class");
   }
@@ -113,12 +113,13 @@ void CheckClassDirectories(OpenedData& data) {
     const auto others =
         absl::c_count_if(names, [&](const auto& n) { return n != own && known.contains(n); });
     if (others >= std::min<int64_t>(2, std::ssize(classes) - 1)) copies.emplace(own, directory);
-    const std::string why = WhyNotClasses(names);
+    const auto why = WhyNotClasses(names);
+    if (!why) continue;
     const std::string message =
-        absl::StrCat(PathIn(root, directory), ": all of it is trained on, but ", why);
-    if (absl::EndsWith(why, "masks"))
+        absl::StrCat(PathIn(root, directory), ": all of it is trained on, but ", why->message);
+    if (why->kind == NotClasses::Kind::kMasks)
       return WarnOfData(data, message, "move the masks out of " + root);
-    if (!absl::EndsWith(why, "splits") || data.test != nullptr) continue;
+    if (why->kind != NotClasses::Kind::kSplits || data.test != nullptr) continue;
     const auto test =
         absl::c_find_if(names, [](const auto& n) { return SplitNamed(n) == Split::kTest; });
     return WarnOfData(data, message,

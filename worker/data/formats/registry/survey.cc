@@ -177,7 +177,7 @@ std::vector<std::string> Survey::TableDirectories(const std::string& top,
   std::vector<std::string> paths = {top};
   for (size_t i = 0; i < paths.size(); ++i) {
     const std::vector<std::string>& names = List(paths[i]).directories;
-    const bool any = classes.empty() || (paths[i] == classes && !WhyNotClasses(names).empty());
+    const bool any = classes.empty() || (paths[i] == classes && WhyNotClasses(names));
     for (const std::string& name : names) {
       const std::string path = PathIn(paths[i], name);
       if (IsWithin(classes, path) ||
@@ -257,14 +257,14 @@ void Survey::AddImageFolder(const std::string& directory, absl::string_view form
     direct += List(path).images > 0;
     const std::vector<std::string> inner = ImageDirectories(path),
                                    classes = ImageDirectories(Unwrapped(path));
-    class_roots += classes.size() > 3 || (classes.size() >= 2 && WhyNotClasses(classes).empty());
+    class_roots += classes.size() > 3 || (classes.size() >= 2 && !WhyNotClasses(classes));
     set_below |= !TrainingSplits(path).empty() || absl::c_any_of(inner, [&](const auto& below) {
       return !TrainingSplits(PathIn(path, below)).empty();
     });
   }
   if (names.size() < 2 || (splits >= 2 && 2 * splits > names.size())) return;
   // images/CLASS beside masks/CLASS or docs/figure.png.
-  if (direct < 2 && class_roots > 0 && names.size() <= 4 && !WhyNotClasses(names).empty()) return;
+  if (direct < 2 && class_roots > 0 && names.size() <= 4 && WhyNotClasses(names)) return;
   // a/x/1.jpg, a/y/1.jpg, b/x/1.jpg, ... are two classes or two data sets: the job must tell.
   const bool told =
       format == "image-folder" ||

@@ -97,8 +97,7 @@ class TableFolder {
     if (found.empty() && request_.tables.empty()) return absl::OkStatus();
     if (!paths_.train.empty()) {
       GG_ASSIGN_OR_RETURN(tree_, IndexClassTree(paths_.train, options_));
-      request_.plausible_classes = tree_.classes.size() >= 2 &&
-                                   WhyNotClasses(tree_.classes).empty() &&
+      request_.plausible_classes = tree_.classes.size() >= 2 && !WhyNotClasses(tree_.classes) &&
                                    tree_.loose_images <= tree_.index->size();
     }
     const int64_t min_bytes =
