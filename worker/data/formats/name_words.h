@@ -5,6 +5,7 @@
 #define GOSSIPGRAD_WORKER_DATA_FORMATS_NAME_WORDS_H_
 
 #include <initializer_list>
+#include <optional>
 #include <string>
 #include <vector>
 
