@@ -63,7 +63,10 @@ def _narrow(name: str, condition: Callable[[], bool]) -> None:
 
 
 def _stated(size: int) -> int:
-    return world.planned_size if world.plans and world.spans_job else size
+    if world.plans and world.spans_job:
+        world.early_size = world.planned_size
+        return world.planned_size
+    return size
 
 
 def _init_state(init: Callable[..., None], state: Any, *args: Any, **kwargs: Any) -> None:

@@ -26,14 +26,17 @@ from .world import world
 
 dist: Any = torch.distributed
 _FOR_SCRIPTS = ("torch.utils.data.distributed", "torch.distributed.nn.functional")
+_LIGHTNING = ("lightning.pytorch", "pytorch_lightning")
 _FOR_SIGNALS = ("_broadcast_sigterm_tensor", "_sigterm_notifier_fn")  # Lightning's; a signal ends only one worker
-# The functions of the frameworks whose collectives only count or report, with their files.
+# The functions of the frameworks whose collectives only count or report, with their modules.
 _STATISTICS = {
-    *(("trainer.py", name) for name in ("_get_num_items_in_batch", "_track_num_input_tokens", "store_flos")),
-    ("trainer_pt_utils.py", "nested_gather"),
-    ("accelerator.py", "gather_for_metrics"),
-    ("result.py", "update"),
-    ("timer.py", "_check_time_remaining"),
+    ("transformers.trainer", "_get_num_items_in_batch"),
+    ("transformers.trainer", "_track_num_input_tokens"),
+    ("transformers.trainer", "store_flos"),
+    ("transformers.trainer_pt_utils", "nested_gather"),
+    ("accelerate.accelerator", "gather_for_metrics"),
+    *((f"{package}.trainer.connectors.logger_connector.result", "update") for package in _LIGHTNING),
+    *((f"{package}.callbacks.timer", "_check_time_remaining") for package in _LIGHTNING),
 }
 _MAX_DEPTH = 14  # of such a function above its collective
 _FOLDS: dict[str, Callable[[Tensor, Tensor], Tensor]] = {
@@ -44,8 +47,8 @@ _whole_groups: list[Any] = []  # that the script has made of all ranks
 
 
 def _collect(name: str, value: Any) -> list[Any]:
-    codes = (frame.f_code for frame, _ in itertools.islice(traceback.walk_stack(sys._getframe()), _MAX_DEPTH))
-    is_statistic = any((code.co_filename.rpartition("/")[2], code.co_name) in _STATISTICS for code in codes)
+    frames = (frame for frame, _ in itertools.islice(traceback.walk_stack(sys._getframe()), _MAX_DEPTH))
+    is_statistic = any((frame.f_globals.get("__name__"), frame.f_code.co_name) in _STATISTICS for frame in frames)
     return world.collect(name, value, is_statistic=is_statistic)
 
 

@@ -25,16 +25,31 @@ _STRATEGIES = ("lightning.pytorch.strategies", "pytorch_lightning.strategies")
 def watch() -> None:
     for name in _STRATEGIES:
         after_import(name, _register_strategy)
-    # Only a process that is surely meant for an elastic job joins early: under torchrun, an adapter may be optional.
-    is_meant = any(map(os.environ.get, ("GOSSIPGRAD_FD", "GOSSIPGRAD_LINK", "GOSSIPGRAD_COORDINATOR")))
-    if is_meant and not os.environ.get("GOSSIPGRAD_DDP") and multiprocessing.current_process().name == "MainProcess":
+    if _may_join():
         after_import("accelerate.state", _watch_accelerate)
         for name in _STRATEGIES:
             after_import(name, _enter_lightning)
 
 
+def expect_lightning() -> None:
+    """Joins the job if the script has imported Lightning before its adapter. The adapter's import calls this."""
+    if _may_join():
+        for strategies in filter(None, map(sys.modules.get, _STRATEGIES)):
+            _enter_lightning(strategies)
+
+
+def _may_join() -> bool:
+    """Only a process that is surely meant for an elastic job joins early: under torchrun, an adapter is optional."""
+    is_meant = any(map(os.environ.get, ("GOSSIPGRAD_FD", "GOSSIPGRAD_LINK", "GOSSIPGRAD_COORDINATOR")))
+    return is_meant and not os.environ.get("GOSSIPGRAD_DDP") and multiprocessing.current_process().name == "MainProcess"
+
+
 def _will_use(*adapters: str) -> bool:
-    """Whether the script has imported one of them, or one of the files that are running names it."""
+    """Whether the script has imported one of them, or one of the files that are running names it.
+
+    The text serves scripts that only `import gossipgrad`. Up to here they have done the same as a script that will
+    call join(), or as a helper program that must not take the job's link, so no hook can tell them apart.
+    """
     if any(f"gossipgrad.{adapter}" in sys.modules for adapter in adapters):
         return True
     frames = [frame for frame, _ in traceback.walk_stack(sys._getframe())]
@@ -51,10 +66,33 @@ def _watch_accelerate(state: Any) -> None:
     def and_enter(self: Any, *args: Any, **kwargs: Any) -> None:
         is_first = not type(self)._shared_state
         init(self, *args, **kwargs)
-        if is_first and not world.is_entered and not has_joined() and _will_use("accelerate", "transformers"):
+        if not is_first or world.is_entered or has_joined():
+            return
+        if _will_use("accelerate", "transformers"):
             importlib.import_module(".accelerate_state", __package__).enter()
+        else:
+            _watch_sizes()
 
     state.PartialState.__init__ = and_enter
+
+
+@functools.cache
+def _watch_sizes() -> None:
+    """Records the world size that the script is told, so that an adapter that comes later can check it."""
+    after_import("accelerate.accelerator", lambda module: _record_size(module.Accelerator, "num_processes"))
+    after_import("transformers.training_args", lambda module: _record_size(module.TrainingArguments, "world_size"))
+
+
+def _record_size(owner: type, name: str) -> None:
+    get = getattr(owner, name).fget
+
+    def get_and_record(self: Any) -> Any:
+        size = get(self)
+        if not has_joined():
+            world.early_size = size
+        return size
+
+    setattr(owner, name, property(get_and_record))
 
 
 def _enter_lightning(strategies: Any) -> None:

@@ -46,6 +46,7 @@ class World:
     no_wait: the job has left lock step.
     misses: the collectives so far that have lacked a value.
     earlier: the steps of each round of the trainings that have ended.
+    early_size: the number of processes that Accelerate or Trainer has stated before the training; 0 if none.
     """
 
     session: Session  # set by enter()
@@ -54,6 +55,7 @@ class World:
         self.is_entered, self.scope, self.plans = False, Scope.JOB, True
         self.together, self.misses, self.earlier = True, 0, list[int]()
         self._view: int | None = None
+        self.early_size = 0
         self._is_united = self._is_late = self.no_wait = self._repeats = False
         self._was_alone = self._is_cut = False
         self._counts, self._waited, self._began = True, 0.0, time.monotonic()
@@ -66,12 +68,23 @@ class World:
         self.is_entered, self._is_late = True, self.joins
         self._guess_seats()
         self.meet()
+        if self.early_size not in (0, self.planned_size):
+            self._worker.warn(
+                f"the script was told a world size of {self.early_size} before it imported its adapter, but the job "
+                f"has {self.planned_size} processes, so a schedule or rate computed from it is wrong. Put "
+                "`import gossipgrad.accelerate` or `import gossipgrad.transformers` at the top of the script"
+            )
 
     def release(self) -> Session | None:
         """For a script that calls gossipgrad.join() after all."""
         if not self.is_entered or hasattr(self.session, "script"):
             return None
         self.is_entered = False
+        if self.early_size not in (0, self._group.size):
+            self._worker.warn(
+                f"the script was told a world size of {self.early_size} because it names an adapter, but after "
+                f"gossipgrad.join() its framework counts {self._group.size}. Use the adapter, or remove its name"
+            )
         return self.session
 
     @contextlib.contextmanager

@@ -14,7 +14,8 @@ import torch
 
 from .._adapter.member import Member, Part, is_storable
 from .._adapter.world import Scope, world
-from ._loader import Loader
+from .._base.errors import UsageError
+from ._loader import AFTER_LOOK, Loader
 
 _POSITION = "gossipgrad.json"  # in the directory of save_state()
 
@@ -68,7 +69,10 @@ class Replica:
 
     def load_state(self, *args: Any, **kwargs: Any) -> Any:
         def note_position(_: object, directory: str) -> None:
-            if (path := Path(directory, _POSITION)).exists() and not self.gossipgrad.feed.is_started:
+            path = Path(directory, _POSITION)
+            if self.gossipgrad.has_only_looked and (path.exists() or self.gossipgrad.feed.is_inherited):
+                raise UsageError(AFTER_LOOK.format("load_state()"))
+            if path.exists() and not self.gossipgrad.feed.is_started:
                 saved = json.loads(path.read_text())
                 self.gossipgrad.first = saved["step"] * self.gossipgrad.feed.epoch_steps // saved["epoch_steps"]
                 self.gossipgrad.miscounts = saved["disturbed"]
@@ -76,6 +80,20 @@ class Replica:
         scope = Scope.WORKER if self.distributed_type == "FSDP" else world.scope
         with self._base.register_load_state_pre_hook(note_position), world.within(scope):
             return self._base.load_state(*args, **kwargs)
+
+    def register_for_checkpointing(self, *objects: Any) -> None:
+        self._warn_if_late("register_for_checkpointing()")
+        self._base.register_for_checkpointing(*objects)
+
+    def register_load_state_pre_hook(self, hook: Any) -> Any:
+        self._warn_if_late("register_load_state_pre_hook()")
+        return self._base.register_load_state_pre_hook(hook)
+
+    def _warn_if_late(self, call: str) -> None:
+        if self.gossipgrad.has_only_looked and not world.session.worker.is_absent:
+            world.session.worker.warn(
+                AFTER_LOOK.format(call) + ". Otherwise a joining or resumed worker lacks that state"
+            )
 
     def end_training(self) -> None:
         self.gossipgrad.settle(is_final=True)

@@ -6,7 +6,8 @@ from __future__ import annotations
 import contextlib
 import linecache
 import sys
-from collections.abc import Callable, Iterator
+import weakref
+from collections.abc import Callable, Generator, Iterator
 from typing import Any
 
 from accelerate.scheduler import AcceleratedScheduler
@@ -18,6 +19,11 @@ from .._adapter.world import world
 from .._base.errors import UsageError, require_count
 from .._data.loader import COUNTS_EPOCHS
 from ._evaluation import Evaluations
+
+AFTER_LOOK = (
+    "{} comes too late for the job, which began when the script took a batch from the training loader. Take that "
+    "batch later, or from the DataLoader that you have passed to prepare()"
+)
 
 
 class Loader:
@@ -42,6 +48,13 @@ class Loader:
         self.end_of_dataloader = self._is_left = self.miscounts = self.needs_each_step = False
         self.first = self.own_steps = self.remainder = self._loops = 0
         self.before_start: Callable[[], object] = lambda: None
+        self._may_be_look = False  # A loop outside epochs() has begun the job, and is still in its first step.
+        self._iterators = weakref.WeakSet[Generator[Any, None, None]]()
+
+    @property
+    def has_only_looked(self) -> bool:
+        """Whether the script has begun the job by taking a batch, and has not trained yet."""
+        return self._may_be_look and not (self._evaluations.updates or self.feed.is_done)
 
     def __getattr__(self, name: str) -> Any:
         return getattr(vars(self).get("_loader"), name)
@@ -73,7 +86,13 @@ class Loader:
         """Takes the place of range(start, epochs): a joining or resumed worker starts where the job is."""
         if start is not None and not self.miscounts and start != self.first // self.feed.epoch_steps:
             require_count("start", start, 0)
+            if self.has_only_looked and not self.feed.is_inherited:
+                raise UsageError(AFTER_LOOK.format(f"epochs({start})"))
             self.first = start * self.feed.epoch_steps
+        if self.has_only_looked:
+            for iterator in list(self._iterators):  # One that the script still holds gives its batch back.
+                iterator.close()
+            self._may_be_look = False
         while self._resume():
             self._loops = self.feed.epoch
             yield self._loops
@@ -118,19 +137,32 @@ class Loader:
             )
 
     def __iter__(self) -> Iterator[Any]:
+        # A loop's first batch must begin the job, and nothing else tells a look from it in time. Released scripts
+        # look in these words on one process only, or before load_state(), where the job must not begin.
         caller = sys._getframe(1)
-        if "next(iter(" in linecache.getline(caller.f_code.co_filename, caller.f_lineno):  # it need not begin the job
-            return map(self._placed, self._loader)
-        return self._loop()
+        if "next(iter(" in linecache.getline(caller.f_code.co_filename, caller.f_lineno):
+            return self._look()
+        iterator = self._loop()
+        self._iterators.add(iterator)
+        return iterator
+
+    def _look(self) -> Iterator[Any]:
+        """Yields the batches of the script's own DataLoader, which the job has not shared out."""
+        updates = self._evaluations.updates
+        for batch in self._loader:
+            yield self._placed(batch)
+            if self._evaluations.updates > updates:
+                raise UsageError("the training loop was taken for a look at a batch: move `next(iter(` off its line")
 
     def _placed(self, batch: Any) -> Any:
         accelerator = self._accelerator
         moves = accelerator.device_placement
         return send_to_device(batch, accelerator.device, non_blocking=accelerator.non_blocking) if moves else batch
 
-    def _loop(self) -> Iterator[Any]:
+    def _loop(self) -> Generator[Any, None, None]:
         feed, steps = self.feed, self.own_steps
         self.needs_each_step |= not feed.is_started  # it counts the epochs itself
+        self._may_be_look |= not feed.is_started
         is_running, updates = self._resume(), self._evaluations.updates
         if self._loops >= self._epochs:
             raise UsageError(f"the script reads its data more often than epochs={self._epochs} of prepare() says")
@@ -145,6 +177,7 @@ class Loader:
                 except GeneratorExit:
                     self._leave(has_trained=self.own_steps > steps + 1 or self._evaluations.updates > updates)
                     raise
+                self._may_be_look = False
                 feed.advance()
         self._loops += 1
 

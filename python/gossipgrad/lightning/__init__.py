@@ -14,6 +14,7 @@ from typing import Any, Optional
 
 import torch
 
+from .._adapter import early
 from .._adapter.member import Member, check_version, enter, refuse, runs_alone
 from .._adapter.world import world
 from .._base.device import select_device
@@ -75,3 +76,4 @@ def _package() -> Any:
 
 for _name in _PACKAGES.values():  # LightningCLI takes only subclasses
     after_import(f"{_name}.strategies.strategy", lambda module: module.Strategy.register(Strategy))
+early.expect_lightning()
