@@ -107,6 +107,17 @@ def test_an_adapter_passes_the_overrides_on(tmp_path, framework):
 
 
 @pytest.mark.long
+def test_a_trainer_with_loading_processes_resumes_within_an_epoch(tmp_path):
+    settings = {"save_strategy": "steps", "save_steps": 20, "load_best_model_at_end": False}
+    settings |= {"metric_for_best_model": "loss", "dataloader_num_workers": 1, "dataloader_persistent_workers": True}
+    local_run(1, script(tmp_path / "whole", "transformers", "--epochs", 1, "--set", json.dumps(settings)))
+    settings["resume_from_checkpoint"] = str(tmp_path / "whole/run/checkpoint-20")
+    local_run(1, script(tmp_path, "transformers", "--epochs", 1, "--set", json.dumps(settings)))
+    assert notes(tmp_path, "read") == notes(tmp_path / "whole", "read")[40:]
+    assert_like(tmp_path, tmp_path / "whole", ["final"], error=0)
+
+
+@pytest.mark.long
 def test_a_trainers_data_seed_decides_the_order(tmp_path):
     settings = json.dumps({"train_sampling_strategy": "random", "data_seed": 3})
     local_run(1, script(tmp_path, "transformers", "--epochs", 1, "--set", settings))

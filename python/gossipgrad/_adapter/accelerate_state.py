@@ -30,7 +30,7 @@ def wrap(owner: Any, name: str, around: Callable[..., Any]) -> None:
 def enter() -> None:
     """Call when Accelerate has its state."""
     member.enter()
-    member.check_version(accelerate, "1.16")
+    member.check_version(accelerate)
     if world.session.worker.is_absent:
         return
     adapter_hint.expect_accelerate()

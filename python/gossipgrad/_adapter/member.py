@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import functools
+import re
 import sys
 from collections.abc import Callable, Sequence
 from typing import Any
@@ -19,6 +20,9 @@ from . import collectives
 from .world import Scope, world
 
 __all__ = ["Member", "Opaque", "Part", "check_version", "enter", "is_storable", "refuse", "runs_alone"]
+
+# The oldest and the newest release of each framework that the tests run.
+TESTED_VERSIONS = {"accelerate": ("1.10", "1.16"), "lightning": ("2.4", "2.6"), "transformers": ("5.8", "5.27")}
 
 
 def enter(grouped: bool = False) -> None:
@@ -110,7 +114,15 @@ def refuse(settings: dict[str, object]) -> None:
 
 
 @functools.cache
-def check_version(framework: Any, tested: str) -> None:
-    if not f"{framework.__version__}.".startswith(f"{tested}.") and world.is_main:
-        name = framework.__name__.partition(".")[0]
+def check_version(framework: Any) -> None:
+    """Prints a line on the main process if this module's version is outside the tested range."""
+    name = framework.__name__.partition(".")[0]
+    oldest, newest = TESTED_VERSIONS[name.removeprefix("pytorch_")]
+    if not _release(oldest) <= _release(framework.__version__) <= _release(newest) and world.is_main:
+        tested = f"{oldest} to {newest}"
         print(f"gossipgrad: this release was tested with {name} {tested}, not {framework.__version__}", file=sys.stderr)
+
+
+def _release(version: str) -> list[int]:
+    """Returns the major and the minor number."""
+    return [int(number) for number in re.findall(r"\d+", version)[:2]]

@@ -49,7 +49,7 @@ class Strategy:
         strategies = pl.strategies
         if not hasattr(strategies, "ModelParallelStrategy"):
             raise VersionError(f"Lightning {pl.__version__} is too old: install 'gossipgrad[lightning]'")
-        check_version(pl, "2.6")
+        check_version(pl)
         if not isinstance(inner, (type(None), strategies.DDPStrategy, strategies.ModelParallelStrategy)):
             raise UsageError(f"Strategy() takes a DDPStrategy or a ModelParallelStrategy, not a {type(inner).__name__}")
         refuse({"DeepSpeed": isinstance(inner, strategies.DeepSpeedStrategy)})

@@ -70,7 +70,8 @@ class Fit:
         override(trainer.fit_loop, "setup_data", self._setup_data)
         override(self._loop, "advance", self._train_batch)
         override(self._loop, "_should_check_val_fx", self._validates)
-        override(self._loop, "_broadcast_sigterm_tensor", lambda _: None)  # the job passes signals on
+        if hasattr(self._loop, "_broadcast_sigterm_tensor"):  # Lightning 2.4 has no such broadcast.
+            override(self._loop, "_broadcast_sigterm_tensor", lambda _: None)  # the job passes signals on
         override(self._loop, "_accumulated_batches_reached", self._has_accumulated)
         override(self._loop, "_num_ready_batches_reached", self._has_last_batch)
 
@@ -94,13 +95,12 @@ class Fit:
         return _Batches(loader, self.feed.epoch_batches, self._take)
 
     def on_train_start(self, trainer: Any, module: Any) -> None:
-        feed, epochs = self.feed, trainer.fit_loop.epoch_progress
+        feed = self.feed
         if len(trainer.strategy.parallel_devices) > 1 and threading.current_thread() is threading.main_thread():
             signal.signal(signal.SIGTERM, self._on_sigterm)
         if trainer.num_training_batches < math.inf:
             feed.limit(trainer.num_training_batches)
-        # Where `ckpt_path`, or an earlier fit(), has left the loop.
-        read = self._loop.batch_progress.current.processed * (epochs.current.started > epochs.current.processed)
+        read = self._resume_batches()
         within, self._skipped = (
             (feed.epoch_steps, 0) if read >= feed.epoch_batches > 0 else divmod(read, feed.accumulate)
         )
@@ -122,6 +122,18 @@ class Fit:
         if feed.step != first:
             self._jump()
             self._stop_if_done()
+
+    def _resume_batches(self) -> int:
+        """Returns the batches of the present epoch that `ckpt_path`, or an earlier fit(), has trained."""
+        epochs = self._trainer.fit_loop.epoch_progress.current
+        batches = self._loop.batch_progress
+        is_within_epoch = epochs.started > epochs.processed
+        if self._loop.restarting and not hasattr(self._loop, "update_restart_stage"):
+            # Lightning 2.4 has reset the epoch's counts by now. It would also repeat the batch that ended in the save.
+            is_within_epoch = True
+            for counts in (batches.current, batches.total):
+                counts.completed = counts.processed
+        return int(batches.current.processed) if is_within_epoch else 0
 
     def _length(self) -> int:
         trainer, feed = self._trainer, self.feed

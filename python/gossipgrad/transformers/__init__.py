@@ -73,7 +73,7 @@ def _adapt(trainer: Any, member: Member) -> None:
         raise UsageError(f"DataParallel would span {args.n_gpu} GPUs here: pass --processes, the GPUs of a worker")
     if len(inspect.signature(trainer.set_initial_training_values).parameters) != 2:
         raise VersionError(f"transformers {transformers.__version__} is too old: install 'gossipgrad[transformers]'")
-    check_version(transformers, "5.27")
+    check_version(transformers)
     trainer.gossipgrad, world.plans = Flow(trainer, member), False
     trainer.__class__ = type(type(trainer).__name__, (_Replica, type(trainer)), {})
     trainer.gossipgrad.show_rank()
@@ -101,6 +101,20 @@ def _in_worker(name: str, only_first: bool) -> Any:
             return getattr(self._base, name)(*args, **kwargs) if world.leads or not only_first else None
 
     return method
+
+
+class _EpochBatches(int):
+    """An endless count of batches, which compares as reached at the last batch of every step.
+
+    An older Trainer, such as 5.22, updates only after a whole accumulation or at this count. It would otherwise skip
+    the update of an epoch's short last step, whose place in this worker's loop is not known in advance.
+    """
+
+    flow: Flow
+    __hash__ = int.__hash__
+
+    def __eq__(self, _: object) -> bool:
+        return self.flow.is_before_last_batch
 
 
 class _Replica:
@@ -144,6 +158,9 @@ class _Replica:
             del self.accelerator.prepare_data_loader
         unread = copy.copy(self._whole_loader)
         unread.num_workers = unread.timeout = 0  # the Trainer opens it in each epoch
+        # An older Trainer resumes with a new DataLoader of these settings, which must be valid without processes.
+        vars(unread).update(persistent_workers=False, prefetch_factor=None)
+        unread.multiprocessing_context = None
         return unread
 
     def get_resumed_dataloader(self, dataloader: Any, _: int) -> Any:
@@ -157,7 +174,9 @@ class _Replica:
             dataloader.__class__ = type("DataLoader", (type(dataloader),), {"__len__": lambda _: feed.epoch_batches})
         steps = args.max_steps if args.max_steps > 0 else math.ceil(args.num_train_epochs * feed.epoch_steps)
         epochs = -(-steps // (feed.epoch_steps or steps))
-        return epochs, _ENDLESS, examples, steps * feed.global_batch, feed.global_batch, _ENDLESS * feed.per_step, steps
+        batches = _EpochBatches(_ENDLESS * feed.per_step)
+        batches.flow = self.gossipgrad
+        return epochs, _ENDLESS, examples, steps * feed.global_batch, feed.global_batch, batches, steps
 
     def _init_training_state(self, steps: int, _: int, *args: Any) -> Any:
         return self._base._init_training_state(steps, self.gossipgrad.feed.epoch_steps or steps, *args)

@@ -66,6 +66,11 @@ class Flow(DefaultFlowCallback):  # type: ignore[misc]  # it has no types
             feed.begin_batch()
         return batches
 
+    @property
+    def is_before_last_batch(self) -> bool:
+        """Whether the next training_step() is the last one of the present step."""
+        return self._batch + 1 == self.feed.count
+
     def begin_batch(self) -> None:
         self._batch += 1
         if self.feed.index < self._batch <= self.feed.count:

@@ -78,7 +78,9 @@ def with_transformers(model):
     )  # fmt: skip
     callbacks = [Notes(), transformers.EarlyStoppingCallback(2 if "greater_is_better" in settings else 100)]
     trainer = transformers.Trainer(model, args, train_dataset=DATA, eval_dataset=DATA[:32], callbacks=callbacks)
-    (trainer if options.plain else gossipgrad.transformers.prepare(trainer, **options.overrides)).train()
+    if not options.plain:
+        gossipgrad.transformers.prepare(trainer, **options.overrides)
+    trainer.train(args.resume_from_checkpoint)
 
 
 def with_lightning(model):

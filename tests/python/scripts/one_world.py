@@ -33,6 +33,11 @@ def dies_once():
         os.kill(os.getpid(), 9)
 
 
+def weight_averaging(pl):
+    """Returns that callback in a list, which is empty before Lightning 2.6."""
+    return [] if pl.__version__.startswith(("2.4.", "2.5.")) else [pl.callbacks.WeightAveraging()]
+
+
 def check_collectives(rank, size):
     assert (dist.get_rank(), dist.get_world_size()) == (rank, size)
     dist.all_reduce(largest := torch.tensor(rank), dist.ReduceOp.MAX, async_op=True).get_future().wait()
@@ -114,7 +119,8 @@ def lightning_has_a_slow_main_process_and_then_loses_it():
 
         def validation_step(self, _):
             counts = [each.last_epoch for each in self.lr_schedulers()]
-            note("result", *counts, int(average._average_model.n_averaged), loss_of(X).item())
+            updates = int(averages[0]._average_model.n_averaged) if averages else self.global_step
+            note("result", *counts, updates, loss_of(X).item())
 
         def predict_step(self, batch):
             return dies_once() or batch if self.trainer.is_global_zero else batch
@@ -123,9 +129,9 @@ def lightning_has_a_slow_main_process_and_then_loses_it():
             optimizer = torch.optim.SGD(net.parameters(), 0.001)
             return [optimizer], [torch.optim.lr_scheduler.ExponentialLR(optimizer, 0.99) for _ in range(2)]
 
-    module, average = Module(), pl.callbacks.WeightAveraging()
+    module, averages = Module(), weight_averaging(pl)
     module.net, module.automatic_optimization = net, False
-    trainer = pl.Trainer(max_epochs=4, strategy="gossipgrad", logger=False, num_sanity_val_steps=0, callbacks=[average])
+    trainer = pl.Trainer(max_epochs=4, strategy="gossipgrad", logger=False, num_sanity_val_steps=0, callbacks=averages)
     trainer.fit(module, DataLoader(X, 2), DataLoader(X, 48))
     note("predicted", torch.cat(trainer.predict(module, DataLoader(X, 4))).equal(X))
 
@@ -181,7 +187,7 @@ def lightning_keeps_state_in_hooks():
             return torch.optim.Adam(net[1].parameters(), 0.05)
 
     pl.utilities.rank_zero_only(note)("first", "line")
-    module, callbacks = Module(), [Unfreeze(), pl.callbacks.WeightAveraging()]
+    module, callbacks = Module(), [Unfreeze(), *weight_averaging(pl)]
     module.net = net
     trainer = pl.Trainer(max_epochs=4, strategy=gossipgrad.lightning.Strategy(), logger=False, callbacks=callbacks)
     trainer.fit(module, Data())

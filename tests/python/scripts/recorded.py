@@ -26,6 +26,8 @@ torch.manual_seed(0)
 X = torch.randn(100, 4)
 DATA = [{"x": x, "labels": x.sum() + torch.randn(())} for x in X]
 TIMES = ("runtime", "second", "preparation_time")
+# Under DDP on CPUs, an older Trainer loads its optimizer to "cpu:0", which torch does not know.
+torch.serialization.register_package(0, lambda _: None, lambda storage, where: storage if where == "cpu:0" else None)
 
 
 class Net(torch.nn.Linear):
@@ -129,6 +131,15 @@ def with_lightning(run):
             linear = schedulers.LinearLR(optimizer, 1, 0.1, self.trainer.estimated_stepping_batches)
             return [optimizer], [{"scheduler": linear, "interval": "step"}, schedulers.ExponentialLR(optimizer, 0.9)]
 
+    def complete_batch(_, checkpoint):
+        """Lightning 2.4 would repeat the batch that ended in the save. A job does not, like later releases."""
+        progress = checkpoint["loops"]["fit_loop"]["epoch_loop.batch_progress"]
+        for counts in (progress["current"], progress["total"]):
+            counts["completed"] = counts["processed"]
+
+    if pl.__version__.startswith("2.4.") and not IS_JOB:
+        Module.on_load_checkpoint = complete_batch
+
     class Logger(pl.loggers.logger.DummyLogger):
         def log_metrics(self, metrics, step):
             run.note("log", step, **metrics)
@@ -184,7 +195,9 @@ def with_accelerate(run):
         accelerator.load_state(run.resumed_from)
     for epoch in loader.epochs() if IS_JOB else range(count["epoch"], run.epochs):
         loader.set_epoch(epoch)
-        for batch in accelerator.skip_first_batches(loader, count["batches"]) if count["batches"] else loader:
+        rest = accelerator.skip_first_batches(loader, count["batches"]) if count["batches"] else loader
+        rest.set_epoch(epoch)  # An older Accelerate does not pass it on.
+        for batch in rest:
             with accelerator.accumulate(model):
                 accelerator.backward(loss := model(**batch)["loss"])
                 optimizer.step()
