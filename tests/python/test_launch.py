@@ -4,6 +4,8 @@
 import contextlib
 import json
 import os
+import re
+import shlex
 import signal
 import socket
 import subprocess
@@ -15,9 +17,11 @@ from unittest import mock
 
 import pytest
 import torch
+from script_cluster import Network, why_not
 
 from gossipgrad import LaunchError, select_device
 from gossipgrad._launch import attach, programs
+from gossipgrad._launch.addresses import listen_ip, resolve
 
 pytestmark = pytest.mark.plain
 SECONDS = 180
@@ -48,6 +52,8 @@ optimizer = torch.optim.SGD(model.parameters(), lr=0.01)
 job = gossipgrad.join(model, optimizer)
 if "group-after" in sys.argv:
     all_reduce()
+if "reads-rank" in sys.argv and job.rank == 0:
+    note(f"writer-{me}", "")
 for taken, _ in enumerate(job.steps(2000 if "hold" in sys.argv else 20)):
     if taken == 3:  # the coordinator has heard of its steps, so it knows that this one has the model
         note(f"training-{me}", str(os.getpid()))
@@ -119,6 +125,11 @@ class Machine:
     def ggctl(self, *arguments):
         return self.ends(self.start(programs.program("ggctl"), *arguments))
 
+    def make_certs(self):
+        self.ggctl("certs", "init", "certs")
+        for role in ("coordinator", "worker", "submit"):
+            self.ggctl("certs", "issue", "certs", "--role", role, "--name", role)
+
     def training(self, name):
         """The pid of that script, once it takes steps."""
         path = self.directory / f"training-{name}"
@@ -189,8 +200,8 @@ ONE_NODE = {"SLURM_STEP_NUM_TASKS": "2", "SLURM_STEP_NUM_NODES": "1"}
 @pytest.mark.parametrize(
     ("variables", "said"),
     [
-        ({"RANK": "1", "WORLD_SIZE": "2"}, "(?s)GOSSIPGRAD_CERTS.*GOSSIPGRAD_INSECURE_NETWORK=1"),
-        ({**ONE_NODE, "SLURM_STEP_NUM_NODES": "2"}, "needs certificates"),
+        ({"RANK": "1", "WORLD_SIZE": "257"}, "(?s)GOSSIPGRAD_CERTS.*GOSSIPGRAD_INSECURE_NETWORK=1.*256 ranks"),
+        ({**ONE_NODE, "SLURM_STEP_NUM_NODES": "2"}, "set MASTER_ADDR and MASTER_PORT"),
         (ONE_NODE, "set MASTER_ADDR and MASTER_PORT"),
         ({**ONE_NODE, "GOSSIPGRAD_BIN": "/nonexistent"}, "cannot find gg-worker in GOSSIPGRAD_BIN"),
         ({**ONE_NODE, "GOSSIPGRAD_SET": "exchange.algoritm=sgp"}, "(?s)failed: .*algoritm"),
@@ -224,14 +235,14 @@ def test_a_name_may_appear_late(monkeypatch):
     found = socket.getaddrinfo("127.0.0.1", None)
     monkeypatch.setattr(socket, "getaddrinfo", mock.Mock(side_effect=[socket.gaierror(), socket.gaierror(), found]))
     with pytest.raises(LaunchError, match="MASTER_ADDR: cannot resolve pod-0"):
-        attach._resolve("pod-0", "MASTER_ADDR")
-    assert attach._resolve("pod-0", "MASTER_ADDR", SECONDS) == "127.0.0.1"
+        resolve("pod-0", "MASTER_ADDR")
+    assert resolve("pod-0", "MASTER_ADDR", SECONDS) == "127.0.0.1"
 
 
 def test_a_master_address_of_no_interface_gives_way_to_the_route_to_the_ranks(monkeypatch):
-    assert attach._listen_ip(["127.0.0.9"], ["127.0.0.1"]) == "127.0.0.9"
+    assert listen_ip(["127.0.0.9"], ["127.0.0.1"]) == "127.0.0.9"
     monkeypatch.setattr(socket.socket, "bind", mock.Mock(side_effect=OSError("Cannot assign requested address")))
-    assert attach._listen_ip(["127.0.0.9"], ["127.0.0.1"]) == "127.0.0.1"
+    assert listen_ip(["127.0.0.9"], ["127.0.0.1"]) == "127.0.0.1"
 
 
 @pytest.mark.parametrize("words", [["group-before"], ["group-after", "rank-1-lingers"]])
@@ -286,9 +297,7 @@ def test_a_group_without_a_coordinator_is_told_that_it_has_no_partner(monkeypatc
 
 
 def test_two_nodes_train_with_certificates(machine):
-    machine.ggctl("certs", "init", "certs")
-    for role in ("coordinator", "worker", "submit"):
-        machine.ggctl("certs", "issue", "certs", "--role", role, "--name", role)
+    machine.make_certs()
     static = ["--nnodes=2", "--master-addr=127.0.0.1", f"--master-port={free_port()}"]
     nodes = [
         machine.start(*TORCHRUN, *static, f"--node-rank={i}", "train.py", GOSSIPGRAD_CERTS="certs") for i in (0, 1)
@@ -296,6 +305,94 @@ def test_two_nodes_train_with_certificates(machine):
     for node in nodes:
         machine.ends(node)
     machine.assert_trained_together(0, 1)
+    machine.assert_nothing_is_left()
+
+
+def test_two_machines_make_their_own_certificates(machine):
+    if reason := why_not():
+        pytest.skip(reason)
+    with Network("m0", "m1") as network:
+        static = [*TORCHRUN[:-1], "--nnodes=2", f"--master-addr={network.address['m0']}"]
+        private_tmp = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" tmp && exec "$@"']
+        nodes = []
+        for rank, host in enumerate(("m0", "m1")):
+            (machine.directory / host).mkdir()
+            torchrun = [*static, f"--node-rank={rank}", "train.py", "hold"]
+            nodes.append(machine.start(*network.on(host), *private_tmp, host, *torchrun))
+        machine.training(0)
+        machine.training(1)
+
+        assert len({key.read_text() for key in machine.directory.glob("m?/gossipgrad-*/worker/tls.key")}) == 2
+        assert list(machine.directory.rglob("ca.key")) == []
+        watch = shlex.split(re.search("follow the job with: (.*)", machine.logs[nodes[0]].read_text())[1])
+        ggctl = [*network.on("m0"), *private_tmp, "m0", programs.program("ggctl"), "get", "workers"]
+        assert "worker-1" in machine.ends(machine.start(*ggctl, *watch[1:5]))
+        machine.ends(machine.start(*ggctl, *watch[1:3]), well=False)  # This client has no certificate.
+
+        (machine.directory / "go").touch()
+        for node in nodes:
+            machine.ends(node)
+    machine.assert_trained_together(0, 1)
+    machine.assert_nothing_is_left()
+    assert list(machine.directory.glob("m?/gossipgrad-*")) == []
+
+
+def test_a_named_coordinator_on_another_machine_needs_certificates(monkeypatch):
+    monkeypatch.setenv("GOSSIPGRAD_COORDINATOR", "127.0.0.1:0")
+    monkeypatch.setenv("GOSSIPGRAD_BIN", "/nonexistent")
+    monkeypatch.setattr(attach, "is_loopback", lambda _: False)
+    with pytest.raises(LaunchError, match="this job spans several machines, so it needs certificates"):
+        attach.attach()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("setting", ["GOSSIPGRAD_CERTS", "GOSSIPGRAD_INSECURE_NETWORK"])
+def test_a_setting_that_one_machine_lacks_stops_all_ranks(setting, machine):
+    common = {"SLURM_STEP_NUM_NODES": "2", "MASTER_PORT": free_port()}
+    tasks = machine.srun(2, started=[1], **common) + machine.srun(2, started=[0], **common, **{setting: "1"})
+    for task in tasks:
+        assert re.search(f"rank 0 has {setting}.*, but rank 1 has neither", machine.ends(task, well=False))
+
+
+@pytest.mark.long
+def test_all_ranks_learn_that_the_coordinator_cannot_start(machine):
+    machine.make_certs()
+    (machine.directory / "certs/coordinator/tls.crt").write_text("")
+    for task in machine.srun(2, GOSSIPGRAD_CERTS="certs"):
+        assert "cannot start a coordinator: gg-coordinator ended with status" in machine.ends(task, well=False)
+    machine.assert_nothing_is_left()
+
+
+@pytest.mark.long
+def test_a_successor_keeps_its_keys_through_its_restart(machine):
+    # A script that will read its rank again is not restarted.
+    (machine.directory / "train.py").write_text(SCRIPT.partition("result = ")[0])
+    first, second = machine.srun(2, "hold", "reads-rank", SLURM_STEP_NUM_NODES="2")
+    machine.training(0)
+    machine.training(1)
+    first.kill()
+    wait_for((machine.directory / "writer-1").exists, "the restart")
+    assert len(list(machine.directory.glob("tmp/gossipgrad-*/worker/tls.key"))) == 2
+    (machine.directory / "go").touch()
+    machine.ends(second)
+    machine.assert_nothing_is_left()
+
+
+BACKGROUND = """
+import os, signal
+from gossipgrad._launch.daemons import Certs, Daemons
+from gossipgrad._launch.rendezvous import SingleRank
+
+daemons = Daemons(in_background=True)
+daemons.start_cluster(SingleRank(), "127.0.0.1", Certs.EXCHANGED)
+link = daemons.start_worker("127.0.0.1", 0, {})
+daemons.worker.send_signal(signal.SIGSTOP)
+os.kill(os.getpid(), signal.SIGKILL)
+"""
+
+
+def test_background_daemons_end_with_a_killed_rank_even_if_they_hang(machine):
+    assert machine.start(sys.executable, "-c", BACKGROUND).wait(SECONDS) == -signal.SIGKILL
     machine.assert_nothing_is_left()
 
 
