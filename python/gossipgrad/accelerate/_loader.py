@@ -8,6 +8,7 @@ import linecache
 import sys
 import weakref
 from collections.abc import Callable, Generator, Iterator
+from types import FrameType
 from typing import Any
 
 from accelerate.scheduler import AcceleratedScheduler
@@ -24,6 +25,15 @@ AFTER_LOOK = (
     "{} comes too late for the job, which began when the script took a batch from the training loader. Take that "
     "batch later, or from the DataLoader that you have passed to prepare()"
 )
+
+
+def _is_legacy_look(caller: FrameType) -> bool:
+    """Whether the caller's line says `next(iter(`. This is a compatibility fallback.
+
+    Released scripts look at a batch in these words on one process only, or before load_state(), where the job must
+    not begin. A loop's first batch must begin it, and both have done the same when that batch is due.
+    """
+    return "next(iter(" in linecache.getline(caller.f_code.co_filename, caller.f_lineno)
 
 
 class Loader:
@@ -137,10 +147,7 @@ class Loader:
             )
 
     def __iter__(self) -> Iterator[Any]:
-        # A loop's first batch must begin the job, and nothing else tells a look from it in time. Released scripts
-        # look in these words on one process only, or before load_state(), where the job must not begin.
-        caller = sys._getframe(1)
-        if "next(iter(" in linecache.getline(caller.f_code.co_filename, caller.f_lineno):
+        if _is_legacy_look(sys._getframe(1)):
             return self._look()
         iterator = self._loop()
         self._iterators.add(iterator)
