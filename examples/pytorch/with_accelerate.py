@@ -12,7 +12,7 @@ from accelerate import Accelerator
 from gpt import GPT, draw, read
 from torch.utils.data import DataLoader, TensorDataset
 
-import gossipgrad
+import gossipgrad.accelerate
 
 
 def main() -> None:

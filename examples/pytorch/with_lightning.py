@@ -13,7 +13,7 @@ import torch
 from gpt import GPT, draw, read
 from torch.utils.data import DataLoader, TensorDataset
 
-import gossipgrad
+import gossipgrad.lightning
 
 
 class Model(pl.LightningModule):  # type: ignore[misc]

@@ -11,7 +11,7 @@ import torch
 import transformers
 from gpt import read
 
-import gossipgrad
+import gossipgrad.transformers
 
 
 def main() -> None:
