@@ -280,7 +280,8 @@ std::optional<LinkFacts> MeasuredLinks(const Job& job) {
   // A member probes the next rank, and only on another host: with several on each, few do.
   const bool enough = 2 * rates.size() > size || 2 * remote_measured > remote;
   if (!enough || link.parameters == 0) return std::nullopt;
-  const bool is_idle = job.members.front().pace.reports.empty();
+  const bool is_idle = std::ranges::any_of(
+      job.members, [](const JobMember& member) { return member.pace.reports.empty(); });
   link.bytes_per_second = std::ranges::min(rates);
   if (is_idle)
     link.bytes_per_second = std::min(kIdleProbeError * link.bytes_per_second, UpperMedian(rates));
@@ -336,8 +337,9 @@ Forecast ForecastOf(const ExchangeSpec& exchange, const LinkFacts& link, const V
     seconds *= 1 + (link.parameter_bytes == 2 ? kInt8Of16BitsCost : kTieCost);
   if (tuned.period > 1) seconds *= 1 + kTieCost;
   if (!tuning.exchange.algorithm.empty()) {
-    // The first anchor is an exact mean.
-    const double mean_seconds = 2 * sizeof(float) * link.parameters / link.bytes_per_second;
+    // The first anchor may take an exact mean. Gossip's final average would take one too.
+    const double mean_seconds =
+        exchange.final_average ? 0 : 2 * sizeof(float) * link.parameters / link.bytes_per_second;
     seconds = seconds * (1 + kSignsCost) + link.signs_seconds +
               mean_seconds / std::max(1.0, link.total_steps);
   }

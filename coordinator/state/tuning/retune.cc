@@ -36,6 +36,8 @@ constexpr absl::Duration kCalmTime = absl::Seconds(60);  // before lock step; do
 constexpr int kMaxCalmDoublings = 10;
 constexpr absl::Duration kLinkChangeTime = absl::Seconds(3);
 constexpr absl::Duration kLinkBoundTime = absl::Seconds(3);
+// Members start at different times, so some have measured steps while others take their first.
+constexpr size_t kMaxEarlyReports = 2;
 
 // All members train in the present view, and have measured steps in it.
 bool AreAllMeasured(const Job& job) {
@@ -291,7 +293,7 @@ Decision ChangeTuning(const ClusterState& state, const Job& job, TuningChange ne
 Decision TuneFromIdleLink(const ClusterState& state, const Job& job, absl::Time now) {
   const auto after_first_step = [&](const JobMember& member) {
     return member.phase == MemberPhase::kRunning && member.worker.takes_tuning &&
-           member.pace.entered.has_value() && member.pace.reports.empty() &&
+           member.pace.entered.has_value() && member.pace.reports.size() <= kMaxEarlyReports &&
            member.progress.step_seconds > 0 && IsPresent(state, member);
   };
   if (job.state != JobState::kRunning || job.tuning != ViewTuning() || !IsTunable(job.spec) ||

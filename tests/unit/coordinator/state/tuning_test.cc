@@ -143,6 +143,27 @@ TEST_F(TuningTest, TheIdleLinkTunesTheJobBeforeAStepHasWaited) {
   EXPECT_THAT(Notes("ExchangeTuned"), SizeIs(1));
 }
 
+TEST_F(TuningTest, TheIdleLinkTunesAlthoughOneWorkerIsAStepAhead) {
+  spec_.exchange.tune = "auto";
+  Start();
+  SetLink(200);
+  for (const size_t rank : {0, 0, 1, 2, 3}) {
+    now_ += state_.options.progress_interval;
+    workers_[rank].unreported = {1, workers_[rank].step_seconds};
+    Report(workers_[rank]);
+  }
+  EXPECT_EQ(tuning().encoding, "int8");
+}
+
+TEST_F(TuningTest, AShortJobTakesSignsIfGossipWouldEndWithAnExactMean) {
+  total_steps_ = 20;
+  SetLink(80);
+  link_.signs_seconds = 0.001;
+  EXPECT_EQ(FitToLink(spec_, link_).exchange.algorithm, "sign-mean");
+  spec_.exchange.final_average = false;
+  EXPECT_EQ(FitToLink(spec_, link_).exchange.algorithm, "");
+}
+
 TEST_F(TuningTest, OneLowReadingOfTheIdleLinkCountsOnlyBeyondTheProbesError) {
   Start();
   SetLink(200);
