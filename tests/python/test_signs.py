@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """sign-mean on real workers, beside all-reduce: scripts/signs.py."""
 
+import json
 import sys
 
 import pytest
 import torch
-from script_cluster import ROOT
+from script_cluster import ROOT, Machines, Network, sets, why_not
 from test_cluster import local_run
 
 LOCK_STEP = {"exchange__deadline_seconds": 60, "exchange__adaptive_deadline": "false"}
@@ -99,3 +100,34 @@ def test_a_resumed_run_has_the_same_bits(tmp_path, arguments):
         tmp_path / "resumed", *arguments, checkpoint__resume_from=min(tmp_path.glob("saved/*/checkpoint-*")), **again
     )
     torch.testing.assert_close(resumed["rounds"][-1], whole["rounds"][-1], atol=0, rtol=0)
+
+
+@long
+@pytest.mark.parametrize("arguments", [(), ("--dtype", "bfloat16", "--cuda")])
+def test_an_early_change_from_gossip_needs_no_mean_of_the_model(tmp_path, arguments):
+    if reason := why_not():
+        pytest.skip(reason)
+    names = ["w0", "w1", "w2", "w3"]
+    arguments = [*arguments, "--frozen", "--steps", 40, "--rounds", 1, "--pause", 0.3]
+
+    def submit(cluster, name, **fields):
+        options = ["--name", name, "--workers", len(names), "--wait", "-o", "json"]
+        options += sets(workers__transport="grpc", **LOCK_STEP, **fields)
+        done = cluster.ggctl("submit", *options, "--", *command(tmp_path / name, *arguments), seconds=600)
+        result = json.loads(done.stdout)["status"]["result"]
+        return result["sent_bytes_per_step"] * result["steps"], results_in(tmp_path / name, len(names))
+
+    with Network("c", *names) as network:
+        for name in names:
+            network.limit(name, 0.5, burst="4k")
+        flags = [["--allow-scripts", "--insecure-network", "--listen", f"{network.address[name]}:0"] for name in names]
+        with Machines(network, flags) as cluster:
+            tuned_bytes, tuned = submit(cluster, "tuned")
+            forced_bytes, forced = submit(cluster, "forced", exchange__algorithm="sign-mean", exchange__tune="none")
+
+    # One message of gossip has left before the change. An exact mean would add 1.5 models.
+    model_bytes = 4 * sum(tensor.numel() for tensor in tuned["first"].values())
+    print((tuned_bytes - forced_bytes) / model_bytes, tuned["rounds"][0]["loss"], forced["rounds"][0]["loss"])
+    assert tuned_bytes - forced_bytes < 1.4 * model_bytes
+    assert tuned["rounds"][0]["loss"] < 1.1 * forced["rounds"][0]["loss"]
+    assert tuned["rounds"][0]["0.weight"][:, ::2].equal(tuned["first"]["0.weight"][:, ::2])

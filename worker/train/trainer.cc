@@ -30,6 +30,10 @@ constexpr uint64_t kMemorySteps = 256;  // between two looks at the free memory
 // The exchange would hold up those probes, so the idle link is measured before the first step.
 constexpr absl::Duration kFirstProbeTimeout = absl::Seconds(10);
 constexpr absl::Duration kAdviceProbeTime = absl::Seconds(5), kAdviceInterval = absl::Minutes(1);
+// On a faster link, an exact mean costs about as much as the copies that would avoid it.
+constexpr double kSlowLinkBytesPerSecond = 1e9;
+// The start weights take four of these bytes a parameter. The first step may need the rest.
+constexpr double kStartSpareBytes = 32;
 
 absl::Status CheckShares(const ViewContext& view) {
   const std::vector<int64_t>& shares = view.tuning.shares;
@@ -238,7 +242,10 @@ Trainer::Exit Trainer::Train() {
   for (uint64_t epoch = state_.standing.epoch; plan_.BeginOf(epoch) < plan_.total_steps; ++epoch) {
     GG_RETURN_IF_EXIT(Requested());
     GG_ASSIGN_OR_RETURN(const EpochShare share, stepper_->BeginEpoch(epoch, *exchange_));
-    if (std::exchange(measures_link, false)) MeasureLink();
+    if (std::exchange(measures_link, false)) {
+      MeasureLink();
+      GG_RETURN_IF_ERROR(KeepStartWeights());
+    }
     const uint64_t whole = plan_.BeginOf(epoch + 1);
     const uint64_t end = std::min(whole, plan_.total_steps);
     const uint64_t begin = (share.exact ? end : whole) - share.steps;
@@ -249,6 +256,7 @@ Trainer::Exit Trainer::Train() {
     }
     if (view_.witness != nullptr) view_.witness->OnEnded();
     GG_RETURN_IF_EXIT(trained);
+    c_.workload->start_weights.reset();  // A script may load other weights between two epochs.
     // Otherwise it was reported before the members changed.
     if (state_.epoch == epoch && state_.epoch_steps > 0) {
       GG_RETURN_IF_ERROR(ReportEpoch(stepper_->EndsEarly() ? Reached() : end));
@@ -290,6 +298,10 @@ absl::Status Trainer::Enter() {
   }
   if (view_.witness != nullptr) view_.witness->OnEntered(own.epoch);
   const PhaseTimer::Scope scope(phases_, Phase::kCommWait);
+  if (auto start = std::exchange(c_.workload->start_weights, std::nullopt);
+      start.has_value() && c_.workload->sign_replica != nullptr) {
+    GG_RETURN_IF_ERROR(start->MakeAnchor(*update_stream_, *c_.workload->sign_replica));
+  }
   return Annotate(NoteDivergence(exchange_->Enter(SilenceTimeout())), "entering the view");
 }
 
@@ -321,6 +333,7 @@ Trainer::Exit Trainer::TrainEpoch(uint64_t begin, uint64_t end, const EpochShare
     view_.metrics->Set(GaugeId::kEpoch, EpochsAt(step));
     meter_.Show(done->logged);
     ProbeLink(done->ring_bytes);
+    if (numbers_.done() > kProbeSteps) c_.workload->start_weights.reset();
     meter_.AfterStep(step, EpochsAt(step), done->loss, done->learning_rate, state_.exchange,
                      done->exchange.partner_distance, phases_);
     if (stepper_->EndsEarly()) return Requested();
@@ -339,6 +352,21 @@ void Trainer::MeasureLink() {
   const PhaseTimer::Scope scope(phases_, Phase::kCommWait);
   probe_->Measure(kFirstProbeTimeout,
                   [this] { return Requested().value_or(Kind::kFinished).has_value(); });
+}
+
+// Prepares for a change to sign-mean, if the idle link makes one likely.
+absl::Status Trainer::KeepStartWeights() {
+  Workload& workload = *c_.workload;
+  const double rate = probe_.has_value() ? probe_->estimate().bytes_per_second : 0;
+  const bool is_slow = rate > 0 && rate < kSlowLinkBytesPerSecond;
+  const bool may_change =
+      workload.sign_replica == nullptr && view_.spec.exchange.tune_except.empty();
+  if (!is_slow || !may_change ||
+      !HostHasRoomForSigns(workload.arena(), view_.size, kStartSpareBytes))
+    return absl::OkStatus();
+  GG_ASSIGN_OR_RETURN(workload.start_weights,
+                      StartWeights::Copy(workload.device(), workload.stream(), workload.arena()));
+  return absl::OkStatus();
 }
 
 void Trainer::ProbeLink(double ring_bytes) {

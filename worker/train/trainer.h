@@ -107,6 +107,7 @@ class Trainer {
   absl::Duration SilenceTimeout() const;
   Exit TrainEpoch(uint64_t begin, uint64_t end, const EpochShare& share);
   void MeasureLink();
+  absl::Status KeepStartWeights();
   void ProbeLink(double ring_bytes);
   Exit WaitWhileCutOff();
   absl::Status ReportEpoch(uint64_t step);

@@ -38,6 +38,7 @@
 #include "worker/elastic/view_entry.h"
 #include "worker/exchange/exchange.h"
 #include "worker/exchange/signs/replica.h"
+#include "worker/exchange/signs/start_weights.h"
 #include "worker/samples/sample_witness.h"
 #include "worker/train/phase_timer.h"
 #include "worker/train/reporter.h"
@@ -200,6 +201,8 @@ class Workload {
             kHostSignSeconds * static_cast<double>(arena().size())};
   }
   std::shared_ptr<SignReplica> sign_replica;
+  // The trainer keeps these during the first steps on a slow link, for the next view.
+  std::optional<StartWeights> start_weights;
 
   // The rest is called only if the job asks for it.
 

@@ -193,7 +193,10 @@ class GossipGrad final : public ExchangeStrategy {
   absl::Status Share(int bucket) {
     shared_.clear();
     for (const Flat part : parts_) shared_.push_back(units_[bucket].Of(part));
-    return link_->Share(bucket, partners_, shared_, by_difference_);
+    Partners partners = partners_;
+    // Nobody waits for a message in a view that ends, and on a slow link it would delay the next.
+    if (link_->rounds().alone()) partners.send_to = -1;
+    return link_->Share(bucket, partners, shared_, by_difference_);
   }
 
   // The partner gets this gradient as it is; ours is then corrected by the previous exchange.
