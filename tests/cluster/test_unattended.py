@@ -1,17 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """A cluster that nobody watches loses no result, leaks no secret and keeps no machine busy in vain."""
 
-import contextlib
 import json
 import os
 import re
 import shutil
 import socket
-import sqlite3
 import subprocess
 import sys
 import urllib.request
-from pathlib import Path
 
 from gg_cluster import ClusterTest, CTest
 from gg_daemons import wait_for
@@ -62,19 +59,6 @@ class Results(TeamTest):
         setup = {"script__setup": "mkdir out\ntouch out/base\nln -s out link", "code": FAILED}
         self.assertIn("has not written it", team.shell("idle", "true", "--wait", model__output="out", **setup))
         self.assertIn("is a link", team.shell("link", "true", "--wait", checkpoint__folder="link", **setup))
-
-    def test_a_released_state_directory_opens_whole(self):
-        team = self.enterContext(Team(self.folder))
-        shutil.copytree(Path(__file__).parent / "state_directories/f39089ed", team.state)
-        with contextlib.closing(sqlite3.connect(team.state / "store.db")) as store:
-            store.executescript((team.state / "store.sql").read_text())
-        team.open("--keep-finished-days", 36500)  # The jobs are as old as their release.
-        for name in ("box1", "box2", "box3"):
-            team.add_worker(name)
-        team.ggctl("wait", "waiting")
-        for job, text in (("done", "weights\n"), ("waiting", "more\n")):
-            team.ggctl("model", "pull", job, "--out", f"{job}/")
-            self.assertEqual((self.folder / job / "model.pt").read_text(), text)
 
     def test_a_cut_snapshot_is_refused(self):
         team = self.open()

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Files that earlier releases have written are of use to this one (docs/upgrading.md): `releases` has a store and a checkpoint of each.
 
-    GG_BIN_DIR=build/release/bin python3 tests/cluster/test_upgrade.py       adds those of this version, which belongs to making a release
+tests/record-release runs this file to add those of a new version.
 """
 import contextlib
 import json
@@ -104,6 +104,13 @@ class Upgrade(ClusterTest):
                 self.assertEqual(len(result["train_loss"]), 3)  # with those of the first run
 
 
+def dump(file):
+    """Returns the SQL that rebuilds a store."""
+    with contextlib.closing(sqlite3.connect(file)) as store:
+        pragmas = [f"PRAGMA {name}={store.execute(f'PRAGMA {name}').fetchone()[0]};" for name in KEPT]
+        return "\n".join([*pragmas, *store.iterdump()]) + "\n"
+
+
 def record():
     version = subprocess.run([BIN / "gg-coordinator", "--version"], check=True, capture_output=True, text=True).stdout.split()[-1]
     release = RELEASES / version
@@ -121,9 +128,7 @@ def record():
         cluster.ggctl("submit", "-f", file, "--name", "waits")
         cluster.process_of["c"].send_signal(signal.SIGKILL)  # with the end of its process goes its lock
         cluster.process_of["c"].wait()
-        with contextlib.closing(sqlite3.connect(folder / "store.db")) as store:
-            pragmas = [f"PRAGMA {name}={store.execute(f'PRAGMA {name}').fetchone()[0]};" for name in KEPT]
-            (release / "store.sql").write_text("\n".join([*pragmas, *store.iterdump()]) + "\n")
+        (release / "store.sql").write_text(dump(folder / "store.db"))
     print(f"written: {release}")
 
 

@@ -1,48 +1,74 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Script checkpoints of earlier releases. Each in `releases` is the first that this leaves in DIRECTORY:
-
-ggctl local run --workers 1 --set checkpoint.folder=DIRECTORY -- python scripts/released.py RESULT
-
-Those in a directory with a framework's name are the seventh of scripts/frameworks.py with ADAPTED, on one worker.
-"""
+"""What scripts have saved with earlier releases continues with this one. released_jobs.py records `releases`."""
 
 import json
 import subprocess
 import sys
 
 import pytest
+import torch
+from released_jobs import RELEASES, SCRIPT, run_ddp, run_job
 from script_cluster import ROOT
-from test_cluster import local_run
-from test_frameworks import notes, script
 
-SCRIPT = [sys.executable, ROOT / "tests/python/scripts/released.py"]
-BY_STEPS = {"eval_strategy": "steps", "eval_steps": 4, "save_strategy": "steps", "save_steps": 8, "max_steps": 40}
-ADAPTED = {
-    "transformers": ["--set", json.dumps(BY_STEPS)],
-    "lightning": ["--set", json.dumps({"max_steps": 44, "val_check_interval": 40})],
-    "accelerate": ["--epochs", 8],
-}
+sys.path.append(str(ROOT / "tests/python/scripts"))
+import gg_released
+import released_ddp
+
+QUICK = {"8a323bda", "29e4bc27/lightning", "0.3.0/script+sign-mean"}
 
 
-def test_a_checkpoint_of_an_earlier_release_continues_as_if_never_stopped(tmp_path):
-    subprocess.run([*SCRIPT, tmp_path / "alone"], check=True, timeout=300)
-    expected = json.loads((tmp_path / "alone").read_text())["values"]
-    checkpoints = sorted(ROOT.glob("tests/python/releases/*/checkpoint-*"))
-    assert checkpoints
-    for checkpoint in checkpoints:
-        out = tmp_path / checkpoint.parent.name
-        result, _ = local_run(1, [*SCRIPT, out], checkpoint__resume_from=checkpoint)
-        assert result["warnings"] == []
-        assert json.loads(out.read_text()) == {"epochs": [1, 2], "values": pytest.approx(expected, abs=1e-4)}
+def directories_with(pattern):
+    """Returns a test parameter for each directory of `releases` in which the pattern finds something."""
+    names = sorted(str(path.parent.relative_to(RELEASES)) for path in RELEASES.glob(pattern))
+    assert names, f"{RELEASES} has no {pattern}"
+    return [pytest.param(RELEASES / name, id=name, marks=() if name in QUICK else pytest.mark.long) for name in names]
 
 
-@pytest.mark.parametrize(
-    "framework", ["lightning", *(pytest.param(name, marks=pytest.mark.long) for name in ("transformers", "accelerate"))]
-)
-def test_an_adapters_checkpoint_continues_although_its_rounds_were_others(tmp_path, framework):
-    saved = ROOT / "tests/python/releases/29e4bc27" / framework
-    command = script(tmp_path, framework, "--no-lessons", *ADAPTED[framework])
-    result, _ = local_run(1, command, checkpoint__resume_from=saved, script__directory=tmp_path)
+@pytest.fixture(scope="module")
+def never_stopped(tmp_path_factory):
+    """Returns the final values of the script when it runs alone."""
+    out = tmp_path_factory.mktemp("alone") / "result"
+    subprocess.run([*SCRIPT, out], check=True, timeout=300)
+    return pytest.approx(json.loads(out.read_text())["values"], abs=1e-4)
+
+
+@pytest.mark.parametrize("release", directories_with("*/checkpoint-*"))
+def test_a_checkpoint_of_an_earlier_release_continues_as_if_never_stopped(tmp_path, release, never_stopped):
+    rest = run_job("script", tmp_path, checkpoint__resume_from=next(release.glob("checkpoint-*")))
+    assert rest == {"epochs": [1, 2], "final": never_stopped}
+
+
+@pytest.mark.parametrize("saved", directories_with("*/*/rest.json"))
+def test_a_checkpoint_continues_as_under_its_own_release(tmp_path, saved):
     expected = json.loads((saved / "rest.json").read_text())
-    assert result["warnings"] == [] and len(notes(tmp_path, "read")) == expected["batches"]
-    assert notes(tmp_path, "final") == [pytest.approx(expected["final"], abs=1e-5)]
+    # On another CPU, sign-mean may round a difference to the next bfloat16.
+    expected["final"] = pytest.approx(expected["final"], abs=2e-3 if "sign-mean" in saved.name else 1e-5)
+    assert run_job(saved.name, tmp_path, checkpoint__resume_from=saved) == expected
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("release", gg_released.releases(), ids=lambda path: path.name)
+def test_a_paused_script_resumes_from_its_upload_on_a_new_machine(tmp_path, release, never_stopped):
+    with gg_released.ReleasedTeam(release, tmp_path / "team") as team:
+        team.open()
+        team.add_worker("box2")
+        team.ggctl("resume", "script", user="ada")
+        team.ggctl("wait", "script")
+        assert [event for event in team.status("script")["events"] if event["type"] != "Normal"] == []
+        (result,) = team.directory.glob("box2/**/result.json")
+        assert json.loads(result.read_text()) == {"epochs": [1, 2], "values": never_stopped}
+
+
+@pytest.mark.parametrize("saved", directories_with("*/ggrun/rank-0.pt"))
+def test_a_ddp_program_continues_with_the_mean_of_its_optimizer_states(tmp_path, saved):
+    first, second = (torch.load(saved / f"rank-{rank}.pt") for rank in range(2))
+    for index, state in first["optimizer"]["state"].items():
+        for name, value in state.items():
+            value.lerp_(second["optimizer"]["state"][index][name], 0.5)
+    model, optimizer = released_ddp.build()
+    model.load_state_dict(second["model"])
+    optimizer.load_state_dict(first["optimizer"])
+    released_ddp.train(model, optimizer, [0, 1], 2)
+    run_ddp("resume", saved, tmp_path / "result")
+    for rank in range(2):
+        torch.testing.assert_close(torch.load(tmp_path / f"result-{rank}"), model.state_dict())

@@ -1,0 +1,149 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Records a cluster of the programs in GG_BIN_DIR as state_directories/VERSION. tests/record-release runs it."""
+
+import gzip
+import json
+import re
+import shutil
+import socket
+import ssl
+import sys
+import tempfile
+from pathlib import Path
+
+from gg_certificate_dates import redate
+from gg_daemons import wait_for
+from gg_released import FIXTURES, TEST_ONLY, TOKEN_CERTIFICATE, TeamAtHome, edit_token, holder_name
+from test_upgrade import JOB, dump
+
+ROOT = Path(__file__).resolve().parents[2]
+# While it is recorded, the script is slow enough to be paused after its first epoch.
+SLOW_SCRIPT = """\
+import os, runpy, time
+from torch.optim.optimizer import register_optimizer_step_post_hook
+register_optimizer_step_post_hook(lambda *_: time.sleep(float(os.environ.get("STEP_SECONDS", 0))))
+runpy.run_path("released.py")
+"""
+DDP_PROGRAM = """
+    [ ! -e saved/state ] || exec echo $(cat saved/state) with $MADE_UP >model.pt
+    mkdir -p saved; while echo saved on $MACHINE >saved/state; do sleep 10; done"""
+
+
+def prolong(team, certificate):
+    old = ssl.PEM_cert_to_DER_cert(certificate.read_text())
+    certificate.write_text(ssl.DER_cert_to_PEM_cert(redate(old, team.state / "certs/ca.key")))
+
+
+def issue_token(team, name, role, expired=False):
+    token = team.ggctl("join-command", "--role", role, "--token-only")
+    token = edit_token(token, TOKEN_CERTIFICATE, lambda old: redate(old, team.state / "certs/ca.key", expired))
+    (team.directory / "tokens").mkdir(exist_ok=True)
+    (team.directory / "tokens" / name).write_text(token + "\n")
+    return token
+
+
+def found_cluster(team):
+    """Starts a cluster whose CA, tokens and certificates do not expire, and returns its worker's id."""
+    # Members name a directory after the CA's hash, so its dates change before anybody joins.
+    team.serve()
+    wait_for((team.state / "login").exists, "the login")
+    team.kill("coordinator")
+    prolong(team, team.state / "certs/ca.crt")
+    shutil.rmtree(team.state / "certs/coordinator")
+    (team.state / "login").unlink()
+    team.open()
+    team.token = issue_token(team, "worker", "worker")
+    issue_token(team, "expired", "worker", expired=True)
+    team.ggctl("login", issue_token(team, "submit", "submit"), user="ada")
+    worker = team.add_worker("box1")
+    for certificate in team.directory.rglob("tls.crt"):
+        prolong(team, certificate)
+    return worker
+
+
+def pause(team, job):
+    team.ggctl("wait", job, "--for", "running")
+    team.ggctl("pause", job, "--wait")
+    status = team.status(job)
+    assert status["state"] == "Paused" and status["checkpoints"][-1].get("uploaded"), status
+
+
+def add_jobs(team):
+    team.shell("done", "echo trained; echo weights >model.pt", "--wait", model__output="model.pt", user="ada")
+    (team.project / "job.yaml").write_text(JOB)
+    fields = ("data.train_samples=16000", "learning_rate.base=0.0001", "train.epochs=5")
+    paths = ("model.output=/proc/self/cwd/model.safetensors", "checkpoint.folder=/proc/self/cwd/saved")
+    sets = [f"--set={field}" for field in (*fields, *paths)]
+    team.ggctl("submit", "-f", team.project / "job.yaml", "--name", "paused", "--upload-checkpoints", *sets, user="ada")
+    pause(team, "paused")
+    shutil.copy(ROOT / "tests/python/scripts/released.py", team.project)
+    (team.project / "slow.py").write_text(SLOW_SCRIPT)
+    team.submit("script", ["python", "slow.py", "result.json"], "--upload-checkpoints", user="ada")
+    pause(team, "script")
+    for file in team.project.iterdir():
+        file.unlink()
+    team.shell("waiting", "echo more >model.pt", "--workers", 2, model__output="model.pt", user="ada")
+
+
+def add_what_0_4_0_added(team):
+    team.ggctl("revoke", issue_token(team, "revoked", "submit"))
+    team.shell("directory", "mkdir -p out/in; echo part >out/in/file", "--wait", model__output="out")
+    team.environment["MADE_UP"] = "a secret for tests"
+    team.shell("ddp", DDP_PROGRAM, "--secret", "MADE_UP", checkpoint__folder="saved", model__output="model.pt")
+    pause(team, "ddp")
+
+
+def check_paths(name, content):
+    for path in (ROOT, Path(sys.prefix), Path.home()):
+        assert f"{path}/".encode() not in content, f"{name} names {path}"
+
+
+def save(team, release):
+    """Copies the files of a cluster whose coordinator has stopped."""
+    (release / "store.sql").write_text(dump(team.state / "store.db"))
+    for pattern in ("state/**/*", "tokens/*", "*/.config/**/*", "*/.local/state/**/*"):
+        for file in filter(Path.is_file, team.directory.glob(pattern)):
+            name = str(file.relative_to(team.directory))
+            check_paths(name, file.read_bytes())
+            if file.name == "store.db" or file.suffix == ".lock":
+                continue
+            name = name.replace(f"/worker@{holder_name()}/", "/worker@HOLDER/")
+            name = name.replace(f"/name-of-{socket.gethostname()}", "/name-of-HOSTNAME")
+            if re.search(r"\.key$|secret|^state/login$|^tokens/", name):
+                name += TEST_ONLY
+            (release / name).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copyfile(file, release / name)
+
+
+def record(version):
+    release = FIXTURES / version
+    shutil.rmtree(release, ignore_errors=True)
+    release.mkdir()
+    with tempfile.TemporaryDirectory() as directory, TeamAtHome(Path(directory)) as team:
+        team.environment["STEP_SECONDS"] = "1"
+        worker = found_cluster(team)
+        if version != "0.3.0":
+            add_what_0_4_0_added(team)
+        add_jobs(team)
+        jobs = [job["metadata"]["name"] for job in json.loads(team.ggctl("get", "jobs", "-o", "json"))["items"]]
+        team.ggctl("admin", "snapshot", "--out", "snapshot")
+        (release / f"snapshot.gz{TEST_ONLY}").write_bytes(gzip.compress((team.directory / "snapshot").read_bytes()))
+        team.kill("coordinator")
+        team.kill("box1")
+        save(team, release)
+
+        # What the release itself makes of these files is what later ones must make of them.
+        team.serve()
+        described = {job: json.loads(team.ggctl("describe", "job", job, "-o", "json")) for job in jobs}
+        recorded = {"address": team.grpc, "directory": directory, "worker": worker, "jobs": described}
+        (release / "recorded.json").write_text(json.dumps(recorded) + "\n")
+        team.ggctl("cancel", "waiting")
+        team.add_worker("box2")
+        team.ggctl("resume", "paused")
+        team.ggctl("wait", "paused")
+        team.ggctl("model", "pull", "paused", "--out", release / "resumed.safetensors")
+    print(f"written: {release}")
+
+
+if __name__ == "__main__":
+    record(sys.argv[1])
