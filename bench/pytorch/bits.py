@@ -11,6 +11,8 @@ from parts import DDP, OURS, Benchmark, Figures, Method, Row, show, until_loss
 from recipe import parameters
 
 BITS = 4  # that a link carries for each parameter in the time of a step
+OVERHEAD_BITS = 3  # The part that splits up a job's time has this slower link.
+START_STEPS = 20  # By then a job has tuned itself.
 ROUND_TRIP_MS = 20
 FP16_STEPS, POWER_SGD_STEPS = 5, 7  # that are timed: all are equally long
 # Its fp16 products would fill the cores, so its timed steps are so much longer, on a link as much slower.
@@ -98,6 +100,35 @@ class Bits(Benchmark):
 
     def bits(self) -> list[Row]:
         return self._table([self._best(DILOCOS, EIGHT), OURS, FAR], **EIGHT)
+
+    def bits_overhead(self) -> list[Row]:
+        """Splits the time of a default job into its padded steps and what it adds to them."""
+
+        def measure(method: Method, seed: int) -> Figures:
+            job: dict[str, Any] = {**EIGHT, "seed": seed}
+            padding = job["min_step_seconds"]
+            steps = self._sizes.training // 2
+            mbit = OVERHEAD_BITS * parameters(job["width"]) / padding / 1e6
+            link = runs.Link(burst=BURST_BYTES, queue_ms=QUEUE_MS)
+            with runs.started(self._programs, self._recipe(method, steps, **job), {}, mbit, link=link) as run:
+                loss = run.loss()
+                events = [run.events(slot) for slot in range(run.size)]
+                end = max(run.result(f"{slot}.done") for slot in range(run.size))
+                settings = run.tuning()
+            began = max(own[0]["began"] for own in events)
+            tuned = max(own[START_STEPS - 1]["at"] for own in events)
+            trained = max(own[-1]["at"] for own in events)
+            return {
+                "padded": steps * padding,
+                "start": tuned - began - START_STEPS * padding,
+                "later": trained - tuned - (steps - START_STEPS) * padding,
+                "final": end - trained,
+                "seconds": end - began,
+                "loss": loss,
+                "settings": settings,
+            }
+
+        return self._rows([OURS], self._rounds, measure)
 
     def bits_sixteen(self) -> list[Row]:
         return self._table([self._best(DILOCOS, EIGHT), OURS, FAR], **SIXTEEN)

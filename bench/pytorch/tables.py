@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A part's rows as Markdown."""
 
-from bits import BITS
+from bits import BITS, OVERHEAD_BITS
 from parts import DDP, MBIT, ROUNDS, SLOWDOWN, Row
 
 BITS_COLUMNS = (
@@ -17,6 +17,18 @@ BOUNDS = {"steps": "over ", "seconds": "over ", "speedup": "under "}  # of a run
 # By part, in the order in which they run: the title, and each column's heading, key and format.
 PARTS = {
     "bits": (f"Eight workers at {BITS} bits", BITS_COLUMNS),
+    "bits_overhead": (
+        f"Seconds of a job of eight workers at {OVERHEAD_BITS} bits",
+        (
+            ("padded steps", "padded", ".1f"),
+            ("start", "start", ".1f"),
+            ("later steps", "later", ".1f"),
+            ("final average", "final", ".1f"),
+            ("in all", "seconds", ".1f"),
+            ("final loss", "loss", ".3f"),
+            ("tuned to", "settings", "s"),
+        ),
+    ),
     "bits_sixteen": (f"Sixteen workers at {BITS} bits", BITS_COLUMNS),
     "bits_wide": (f"Eight workers at {BITS} bits, width 256", BITS_COLUMNS),
     "slow": (
