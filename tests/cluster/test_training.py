@@ -51,7 +51,8 @@ class Scaling(ClusterTest):
         for workers in (1, 2, 3, 5, 8, 16):
             with self.subTest(workers=workers):
                 result = self.result("-f", EXAMPLE, "--workers", workers, "--set", "data.limit_train=8192",
-                                     "--set", "data.limit_test=1000", "--set", "train.epochs=1", *LOCK_STEP, seconds=200)
+                                     "--set", "data.limit_test=1000", "--set", "train.epochs=1",
+                                     "--set", "exchange.partners=1", *LOCK_STEP, seconds=200)
                 self.assertEqual(result["state"], "Succeeded")
                 if workers > 1:
                     costs.add((result["messages_per_step"], result["sent_bytes_per_step"]))
