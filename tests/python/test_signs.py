@@ -9,6 +9,8 @@ import torch
 from script_cluster import ROOT, Machines, Network, sets, why_not
 from test_cluster import local_run
 
+from gossipgrad._exchange.sign_state import hashes
+
 LOCK_STEP = {"exchange__deadline_seconds": 60, "exchange__adaptive_deadline": "false"}
 long = pytest.mark.long
 
@@ -131,3 +133,11 @@ def test_an_early_change_from_gossip_needs_no_mean_of_the_model(tmp_path, argume
     assert tuned_bytes - forced_bytes < 1.4 * model_bytes
     assert tuned["rounds"][0]["loss"] < 1.1 * forced["rounds"][0]["loss"]
     assert tuned["rounds"][0]["0.weight"][:, ::2].equal(tuned["first"]["0.weight"][:, ::2])
+
+
+@pytest.mark.parametrize("dtype", [torch.float32, torch.bfloat16])
+def test_anchors_that_differ_by_one_answer_have_different_hashes(dtype):
+    generator = torch.Generator().manual_seed(0)
+    anchor = 1.25 + torch.rand(256, generator=generator) / 2
+    answers = torch.randn(2000, 256, generator=generator).sign() / 64
+    assert len(hashes((anchor + answers).to(dtype).float()).unique()) == len(answers)

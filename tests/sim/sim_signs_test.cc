@@ -4,6 +4,7 @@
 #include <cmath>
 #include <set>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include "core/rng.h"
@@ -308,6 +309,19 @@ TEST(SignMeanSim, AnchorsThatDifferCostOnlyTheirPieces) {
   for (Rank r = 0; r < 3; ++r) EXPECT_EQ(cluster.worker(r).Weights(), cluster.worker(0).Weights());
   EXPECT_FLOAT_EQ(Large(cluster, 2)[0], first + 1);
   EXPECT_LT(bytes / 3, 0.15 * sizeof(float) * 40000);
+}
+
+// A missed answer moves the values of a block up and down by one scale, so its errors often cancel.
+TEST(SignMeanSim, AnchorsWhoseDifferencesCancelAreMadeEqual) {
+  const std::pair<float, float> changed[] = {{1.125f, 1.625f}, {1.5f, 1.25f}, {-1.25f, -1.5f}};
+  for (const auto& values : changed) {
+    SimCluster cluster(Signs(2, 0));
+    std::tie(Large(cluster, 0)[0], Large(cluster, 0)[1]) = std::pair(1.25f, 1.5f);
+    std::tie(Large(cluster, 1)[0], Large(cluster, 1)[1]) = values;
+    OnAll(cluster, 2,
+          [](SimWorker& worker) { EXPECT_TRUE(worker.exchange().Enter(absl::Seconds(1)).ok()); });
+    EXPECT_TRUE(cluster.worker(1).Weights() == cluster.worker(0).Weights()) << values.first;
+  }
 }
 
 TEST(SignMeanSim, AStalledWorkerCostsOneDeadlineAndLosesNoProgress) {

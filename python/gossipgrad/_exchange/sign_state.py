@@ -25,6 +25,16 @@ RECORD = 2 * _PLANE + 8  # of a block in a slot: both planes, scale and share
 _SCALE, _SHARE = slice(16, 17), slice(17, 18)  # in its float32 view
 _PRUNED = -0x8000  # the bits of -0.0, which marks an exact value as pruned
 _MIN_POSITIVE_TENSOR = 16  # values; fewer may be positive by chance
+_HASH_FACTOR = 0x61C88647
+
+
+def hashes(rows: Tensor) -> Tensor:
+    """Returns an int32 hash of each float32 row. It must equal the worker's HashOf()."""
+    bits = rows.view(torch.int32)
+    mixed = (bits >> 16).bitwise_xor_(bits)
+    mixed *= torch.arange(1, 2 * BLOCK, 2, dtype=torch.int32, device=rows.device) * _HASH_FACTOR
+    mixed ^= mixed >> 16
+    return mixed.sum(1, dtype=torch.int32)
 
 
 class Blocks(NamedTuple):
@@ -190,8 +200,9 @@ class SignState:
             self._flat(rows.start, rows.stop).add(change.view(-1), followers, 0)
 
     def digest(self, rows: slice) -> Tensor:
-        """Returns records with the checksum and the squared norm of each row of the anchor."""
+        """Returns records with the sum of the bits, the hash and the squared norm of each row of the anchor."""
         anchor, records = self.anchor[rows], torch.zeros_like(self.own.records[rows])
         records.view(torch.int32)[:, 0] = anchor.view(torch.int32).sum(1, dtype=torch.int32)
+        records.view(torch.int32)[:, 1] = hashes(anchor)
         records.view(torch.float32)[:, _SCALE] = anchor.square().sum(1, keepdim=True)
         return records

@@ -13,6 +13,7 @@ namespace gg {
 namespace {
 
 constexpr size_t kMinPositiveTensor = 16;  // values; fewer may be positive by chance
+constexpr uint32_t kHashFactor = 0x61C88647;
 
 // A script that keeps a tensor positive may take its root or logarithm.
 bool StaysPositive(ConstFlat tensor) {
@@ -24,6 +25,17 @@ void UndoHalvings(ConstFlat before, SignValues& after) {
   for (size_t i = 0; i < before.size(); ++i) {
     if (before[i] > 0 && 2 * after[i] < before[i]) after[i] = before[i];
   }
+}
+
+// Must equal hashes() of the Python package, whose integers are signed.
+uint32_t HashOf(const SignValues& values) {
+  const auto fold = [](uint32_t bits) {
+    return bits ^ static_cast<uint32_t>(static_cast<int32_t>(bits) >> 16);
+  };
+  uint32_t hash = 0;
+  for (uint32_t i = 0; i < kSignBlock; ++i)
+    hash += fold(fold(std::bit_cast<uint32_t>(values[i])) * (2 * i + 1) * kHashFactor);
+  return hash;
 }
 
 class HostSignReplica final : public SignReplica {
@@ -73,7 +85,8 @@ class HostSignReplica final : public SignReplica {
         sum += std::bit_cast<uint32_t>(value);
         squared += value * value;
       }
-      std::memcpy(digests[block].positive.data(), &sum, sizeof(sum));
+      const uint32_t words[] = {sum, HashOf(state(block).anchor)};
+      std::memcpy(digests[block].positive.data(), words, sizeof(words));
       digests[block].scale = squared;
     }
     return absl::OkStatus();

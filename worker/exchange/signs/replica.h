@@ -37,7 +37,7 @@ class SignReplica {
   // The weights become the anchor.
   virtual absl::Status Adopt(Stream& stream) = 0;
   // Describes the anchor in answer(): a block's `scale` is its squared norm, and its positive plane
-  // begins with the sum of its bits as 32-bit integers.
+  // begins with two 32-bit words: the sum of its values' bits, and their hash.
   virtual absl::Status Digest() = 0;
 
   Anchor anchor = Anchor::kUnset;
