@@ -69,8 +69,8 @@ std::map<std::string, std::string> NamesOf(const std::vector<gossipgrad::v1::Job
 const JobPart kEventsOfJobs = {"EventList", "events", "reason", EventColumns};
 const JobPart kCheckpointsOfJobs = {"CheckpointList", "checkpoints", "name", CheckpointColumns};
 
-absl::StatusOr<Listing> JobPartsList::Look(JobClient& client,
-                                           const std::vector<gossipgrad::v1::Job>& jobs) {
+absl::StatusOr<ResourceList> JobPartsList::Look(JobClient& client,
+                                                const std::vector<gossipgrad::v1::Job>& jobs) {
   std::vector<Json> found;
   for (const auto& listed : jobs) {
     const auto settled = settled_.find(listed.id());
@@ -97,7 +97,7 @@ absl::StatusOr<Listing> JobPartsList::Look(JobClient& client,
                      return ComesBefore(time, a, b);
                    });
   const std::map<std::string, std::string> names = NamesOf(jobs);
-  Listing listing;
+  ResourceList listing;
   listing.kind = part_.kind;
   listing.things = part_.things;
   for (const Json& document : found) {

@@ -32,7 +32,8 @@ class JobPartsList {
   explicit JobPartsList(const JobPart& part) : part_(part) {}
 
   // In the order of time.
-  absl::StatusOr<Listing> Look(JobClient& client, const std::vector<gossipgrad::v1::Job>& jobs);
+  absl::StatusOr<ResourceList> Look(JobClient& client,
+                                    const std::vector<gossipgrad::v1::Job>& jobs);
 
  private:
   const JobPart& part_;

@@ -16,14 +16,14 @@
 namespace gg {
 namespace {
 
-std::vector<nlohmann::ordered_json> DocumentsAt(const Listing& listing,
+std::vector<nlohmann::ordered_json> DocumentsAt(const ResourceList& listing,
                                                 const std::vector<size_t>& places) {
   std::vector<nlohmann::ordered_json> documents;
   for (const size_t place : places) documents.push_back(listing.entries[place].document);
   return documents;
 }
 
-void PrintNames(Session& session, const Listing& listing, const std::vector<size_t>& places) {
+void PrintNames(Session& session, const ResourceList& listing, const std::vector<size_t>& places) {
   for (const size_t place : places) session.PrintLine(listing.entries[place].name);
 }
 
@@ -49,19 +49,19 @@ absl::StatusOr<ListPrinter> ListPrinter::Make(const ListForm& form) {
   return printer;
 }
 
-void ListPrinter::Sort(const Listing& listing, std::vector<size_t>* places) const {
+void ListPrinter::Sort(const ResourceList& listing, std::vector<size_t>* places) const {
   if (!sort_by_.has_value()) return;
   std::stable_sort(places->begin(), places->end(), [&](size_t a, size_t b) {
     return ComesBefore(*sort_by_, listing.entries[a].document, listing.entries[b].document);
   });
 }
 
-Rows ListPrinter::TableOf(const Listing& listing, const std::vector<size_t>& places) const {
+Rows ListPrinter::TableOf(const ResourceList& listing, const std::vector<size_t>& places) const {
   return columns_.has_value() ? ColumnTable(*columns_, DocumentsAt(listing, places))
                               : listing.table(places, form_.output == "wide");
 }
 
-void ListPrinter::PrintWhole(Session& session, const Listing& listing) const {
+void ListPrinter::PrintWhole(Session& session, const ResourceList& listing) const {
   std::vector<size_t> places(listing.entries.size());
   std::iota(places.begin(), places.end(), size_t{0});
   Sort(listing, &places);
@@ -83,7 +83,8 @@ void ListPrinter::PrintWhole(Session& session, const Listing& listing) const {
   }
 }
 
-void ListPrinter::PrintNext(Session& session, const Listing& listing, std::vector<size_t> places) {
+void ListPrinter::PrintNext(Session& session, const ResourceList& listing,
+                            std::vector<size_t> places) {
   if (places.empty()) return;
   Sort(listing, &places);
   if (form_.output == "name") return PrintNames(session, listing, places);

@@ -22,15 +22,15 @@ class ListPrinter {
   static absl::StatusOr<ListPrinter> Make(const ListForm& form);
 
   // As one document, or one table with its head.
-  void PrintWhole(Session& session, const Listing& listing) const;
+  void PrintWhole(Session& session, const ResourceList& listing) const;
   // The entries at `places`, each by itself: a line, a document, or the next row of the table that the first call has begun.
-  void PrintNext(Session& session, const Listing& listing, std::vector<size_t> places);
+  void PrintNext(Session& session, const ResourceList& listing, std::vector<size_t> places);
 
  private:
   explicit ListPrinter(const ListForm& form) : form_(form) {}
 
-  void Sort(const Listing& listing, std::vector<size_t>* places) const;
-  Rows TableOf(const Listing& listing, const std::vector<size_t>& places) const;
+  void Sort(const ResourceList& listing, std::vector<size_t>* places) const;
+  Rows TableOf(const ResourceList& listing, const std::vector<size_t>& places) const;
 
   ListForm form_;
   std::optional<JsonPath> sort_by_;

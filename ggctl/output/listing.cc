@@ -22,11 +22,11 @@ constexpr absl::Duration kLookAgain = absl::Milliseconds(500);
 class ListMemory {
  public:
   // The places of what is new or has changed since. Names what has gone.
-  std::vector<size_t> Changes(Session& session, const Listing& listing) {
+  std::vector<size_t> Changes(Session& session, const ResourceList& listing) {
     std::map<std::string, Known> now;
     std::vector<size_t> changes;
     for (size_t i = 0; i < listing.entries.size(); ++i) {
-      const Listing::Entry& entry = listing.entries[i];
+      const ResourceList::Entry& entry = listing.entries[i];
       const auto before = known_.find(entry.id);
       if (before == known_.end() || before->second.state != entry.state) changes.push_back(i);
       now[entry.id] = {entry.name, entry.state};
@@ -54,7 +54,7 @@ ExitCode WatchList(Session& session, ListPrinter& printer, const LookAtList& loo
   absl::Time heard = absl::InfinitePast();
   bool is_lost = false;
   do {
-    const absl::StatusOr<Listing> listing = look(client);
+    const absl::StatusOr<ResourceList> listing = look(client);
     if (!listing.ok()) {
       const bool may_come_back =
           absl::IsUnavailable(listing.status()) && absl::Now() - heard < client.timeout();
@@ -100,7 +100,7 @@ ExitCode ShowList(Session& session, const ListForm& form, const LookAtList& look
   }
   if (form.watch) return WatchList(session, *printer, look);
   JobClient client = session.Client();
-  const absl::StatusOr<Listing> listing = look(client);
+  const absl::StatusOr<ResourceList> listing = look(client);
   if (!listing.ok()) return session.Fail(listing.status());
   printer->PrintWhole(session, *listing);
   if (!listing->note.empty()) session.Hint(listing->note);

@@ -31,7 +31,7 @@ struct ListForm {
 // Declares -o, --sort-by, --no-headers and --watch.
 void AddListForm(CLI::App& app, ListForm* form);
 
-struct Listing {
+struct ResourceList {
   const char* kind = "";    // of the document: "JobList"
   const char* things = "";  // "jobs", for when there are none
   struct Entry {
@@ -48,7 +48,7 @@ struct Listing {
 };
 
 // What is there now.
-using LookAtList = std::function<absl::StatusOr<Listing>(JobClient& client)>;
+using LookAtList = std::function<absl::StatusOr<ResourceList>(JobClient& client)>;
 
 // Shows what `look` finds. With --watch it looks again and again, and shows what is new or has changed, until the user ends it.
 ExitCode ShowList(Session& session, const ListForm& form, const LookAtList& look);

@@ -38,7 +38,7 @@ int FuzzOne(const uint8_t* data, size_t size) {
   FrameReader reader(&buffer);
   if (!reader.ReadHeader().ok()) return 0;
   const FrameHeader& header = reader.header();
-  Expect(header.chunk_bytes <= std::min<uint64_t>(length, kMaxChunkBytes));
+  Expect(header.chunk_bytes <= std::min<uint64_t>(length, kMaxFrameChunkBytes));
   gossipgrad::v1::Frame frame;
   // protobuf's parser refuses overlong field numbers, which its input stream takes.
   if (!frame.ParseFromArray(text, static_cast<int>(length))) return 0;

@@ -255,7 +255,7 @@ Action AddCheckpointLs(CLI::App& app) {
   return [options](Session& session) {
     v1::Job job;
     JobPartsList checkpoints(kCheckpointsOfJobs);
-    const auto look = [&](JobClient& client) -> absl::StatusOr<Listing> {
+    const auto look = [&](JobClient& client) -> absl::StatusOr<ResourceList> {
       const std::string name = BareName(options->job);
       auto found = client.Get(name);
       if (!found.ok()) return AboutJob(&client, name, found.status());

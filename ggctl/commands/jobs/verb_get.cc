@@ -100,10 +100,10 @@ absl::StatusOr<std::vector<v1::Job>> SelectedJobs(JobClient& client, const GetOp
   return jobs;
 }
 
-absl::StatusOr<Listing> LookAtJobs(JobClient& client, const GetOptions& options) {
+absl::StatusOr<ResourceList> LookAtJobs(JobClient& client, const GetOptions& options) {
   GG_ASSIGN_OR_RETURN(std::vector<v1::Job> jobs,
                       SelectedJobs(client, options, UsesDocuments(options.form)));
-  Listing listing;
+  ResourceList listing;
   listing.kind = "JobList";
   listing.things = "jobs";
   listing.is_one = options.names.size() == 1 && jobs.size() == 1;
@@ -154,10 +154,10 @@ absl::StatusOr<std::vector<v1::WorkerStatus>> SelectedWorkers(JobClient& client,
   return workers;
 }
 
-absl::StatusOr<Listing> LookAtWorkers(JobClient& client, const GetOptions& options,
-                                      bool on_terminal) {
+absl::StatusOr<ResourceList> LookAtWorkers(JobClient& client, const GetOptions& options,
+                                           bool on_terminal) {
   GG_ASSIGN_OR_RETURN(std::vector<v1::WorkerStatus> workers, SelectedWorkers(client, options));
-  Listing listing;
+  ResourceList listing;
   // Programs read pipes and documents, and get every worker unless they ask for fewer.
   const bool too_many = on_terminal && workers.size() > kMaxWorkersInFull && !options.all &&
                         options.names.empty() && !options.form.watch &&
@@ -188,7 +188,7 @@ absl::StatusOr<Listing> LookAtWorkers(JobClient& client, const GetOptions& optio
 
 LookAtList LookAtParts(const GetOptions& options, const JobPart& part) {
   return [options, list = std::make_shared<JobPartsList>(part)](
-             JobClient& client) -> absl::StatusOr<Listing> {
+             JobClient& client) -> absl::StatusOr<ResourceList> {
     GG_ASSIGN_OR_RETURN(const std::vector<v1::Job> jobs,
                         SelectedJobs(client, options, /*complete=*/false));
     return list->Look(client, jobs);

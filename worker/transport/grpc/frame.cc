@@ -131,9 +131,9 @@ absl::Status FrameReader::ReadHeader() {
   if (header_.chunk_bytes > 0 && header_.ring_bytes > 0) {
     return Malformed("a chunk both in the frame and in the ring");
   }
-  if (header_.chunk_bytes > kMaxChunkBytes) {
+  if (header_.chunk_bytes > kMaxFrameChunkBytes) {
     return Malformed(absl::StrCat("a chunk of ", header_.chunk_bytes, " bytes, at most ",
-                                  kMaxChunkBytes, " are allowed"));
+                                  kMaxFrameChunkBytes, " are allowed"));
   }
   return absl::OkStatus();
 }

@@ -25,9 +25,9 @@ namespace gg {
 
 // Grows when an end could misunderstand the other; ends of different versions refuse each other.
 inline constexpr uint32_t kPeerProtocolVersion = 1;
-inline constexpr uint64_t kMaxChunkBytes = 1 << 20;
+inline constexpr uint64_t kMaxFrameChunkBytes = 1 << 20;
 // The largest Frame: a chunk and its header, or a Hello.
-inline constexpr int kMaxFrameBytes = static_cast<int>(kMaxChunkBytes) + (16 << 10);
+inline constexpr int kMaxFrameBytes = static_cast<int>(kMaxFrameChunkBytes) + (16 << 10);
 inline constexpr char kExchangeMethod[] = "/gossipgrad.v1.PeerService/Exchange";
 
 struct FrameHeader {

@@ -178,7 +178,7 @@ TEST(FrameTest, MalformedFramesAreRefused) {
     EXPECT_EQ(reader.ReadHeader().code(), absl::StatusCode::kInvalidArgument)
         << ::testing::PrintToString(text);
   }
-  frame.set_chunk(std::string(kMaxChunkBytes + 1, 'x'));
+  frame.set_chunk(std::string(kMaxFrameChunkBytes + 1, 'x'));
   grpc::ByteBuffer large = Cut(frame.SerializeAsString(), 1 << 16);
   FrameReader reader(&large);
   EXPECT_EQ(reader.ReadHeader().code(), absl::StatusCode::kInvalidArgument);
