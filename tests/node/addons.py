@@ -86,12 +86,12 @@ class Addons:
             self.rules = rules
 
     def provision_volumes(self) -> None:
-        """Serves each claim from volumes/NAMESPACE/CLAIM. ReadWriteOnce is a disk of node 1, and the rest is shared."""
+        """Serves each claim from volumes/UID. ReadWriteOnce is a disk of node 1, and the rest is shared."""
         for claim in self.cluster.list("/api/v1/persistentvolumeclaims"):
             reference = {key: claim["metadata"][key] for key in ("namespace", "name", "uid")}
             if claim["spec"].get("volumeName") or self.cluster.call("GET", f"{VOLUMES}/{reference['uid']}"):
                 continue
-            path: pathlib.Path = self.cluster.folder / "volumes" / reference["namespace"] / reference["name"]
+            path: pathlib.Path = self.cluster.folder / "volumes" / reference["uid"]
             path.mkdir(parents=True, exist_ok=True)
             modes = claim["spec"]["accessModes"]
             spec = {"capacity": claim["spec"]["resources"]["requests"], "accessModes": modes, "claimRef": reference}

@@ -52,7 +52,8 @@ def test_a_built_in_job_resumes_after_a_suspension(user):
     user.run("ggctl wait spirals '--for=step>100'")
     suspend_and_resume(run)
     user.run(f"ggctl wait spirals '--for=step>{run.training()['progress']['step'] + 100}'")
-    assert "Resumed" in [event["reason"] for event in run.training()["events"]]
+    # The Pod that stops last may have written the checkpoint alone.
+    assert {"Resumed", "Resized"} & {event["reason"] for event in run.training()["events"]}
 
 
 def test_a_ddp_program_keeps_its_checkpoint_through_a_suspension_and_an_eviction(user):

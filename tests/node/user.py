@@ -86,7 +86,7 @@ class User:
         """Creates a claim that both nodes can mount, and returns its directory."""
         spec = {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}
         claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": name}, "spec": spec}
-        self.run("kubectl apply -n training -f -", json.dumps(claim))
-        directory = self.cluster.folder / "volumes/training" / name
+        uid = self.run("kubectl apply -n training -f - -o jsonpath={.metadata.uid}", json.dumps(claim))
+        directory = self.cluster.folder / "volumes" / uid
         self.cluster.wait_for(directory.exists, f"the volume of claim {name}")
         return directory
