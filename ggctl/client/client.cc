@@ -150,7 +150,8 @@ absl::Status FromGrpc(const grpc::Status& status, const grpc::ClientContext& con
   if (status.error_code() == grpc::StatusCode::UNAVAILABLE &&
       !SentByServer(context, still_connected)) {
     message = absl::StrCat("cannot reach the coordinator at ", server, " (", message,
-                           "); is it running? Name another with --server or GGCTL_SERVER");
+                           "); is it running? Name another with --server or GGCTL_SERVER, "
+                           "or with --context (ggctl config get-contexts)");
   } else if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) {
     message = absl::StrCat("the coordinator at ", server,
                            " did not answer in time; see --request-timeout");

@@ -42,6 +42,7 @@ def test_the_commands_of_the_notes_are_understood(profile, tmp_path):
     ("tls-certmanager", [], []),
     ("cpu", ["--set=monitoring.scrape.enabled=true"], ["not secured", "set monitoring.labels.release"]),
     ("monitoring", [], ["not secured"]),
+    ("cpu", ["--set=networkPolicy.enabled=true"], ["if your network plugin enforces them"]),
     ("tls-certmanager", ["--set=image.registry=docker.io"], ["push it to your registry and set image.registry"]),
     ("tls-certmanager", ["--set=networkPolicy.enabled=true,worker.data.urls={https://example.com}"], ["networkPolicy.workerEgress"]),
     ("tls-certmanager", ["--set=worker.resources.limits.cpu=null"], ["uses all cores"]),

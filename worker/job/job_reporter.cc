@@ -134,6 +134,8 @@ void JobReporter::OnEpoch(const EpochSummary& epoch) {
   out.set_partner_distance(epoch.partner_distance);
   out.mutable_logged()->insert(epoch.logged.begin(), epoch.logged.end());
   p_.send(std::move(message));
+  // A script's last epoch is sent again, with what the script has logged since.
+  if (std::exchange(logged_epoch_, epoch.epoch) == epoch.epoch) return;
   if (counts_rounds_)
     return p_.log->Info("round finished",
                         {{"job", p_.job_id}, {"round", absl::StrCat(epoch.epoch)}});

@@ -87,6 +87,7 @@ class JobReporter final : public Reporter {
   const JobReporterParts p_;
   std::function<void(const EpochSummary&)> epoch_listener_;
   bool counts_rounds_ = false;
+  uint32_t logged_epoch_ = 0;
   // Counted so far.
   struct Traffic {
     uint64_t plain = 0, rdma = 0;
