@@ -8,6 +8,7 @@
 #include <google/protobuf/util/delimited_message_util.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <zlib.h>
 #include <algorithm>
 #include <cerrno>
 #include <filesystem>
