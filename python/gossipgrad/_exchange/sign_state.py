@@ -29,7 +29,7 @@ _HASH_FACTOR = 0x61C88647
 
 
 def hashes(rows: Tensor) -> Tensor:
-    """Returns an int32 hash of each float32 row. It must equal the worker's HashOf()."""
+    """Returns an int32 hash of each float32 row. It must equal the worker's BlockHash()."""
     bits = rows.view(torch.int32)
     mixed = (bits >> 16).bitwise_xor_(bits)
     mixed *= torch.arange(1, 2 * BLOCK, 2, dtype=torch.int32, device=rows.device) * _HASH_FACTOR

@@ -28,7 +28,7 @@ void UndoHalvings(ConstFlat before, SignValues& after) {
 }
 
 // Must equal hashes() of the Python package, whose integers are signed.
-uint32_t HashOf(const SignValues& values) {
+uint32_t BlockHash(const SignValues& values) {
   const auto fold = [](uint32_t bits) {
     return bits ^ static_cast<uint32_t>(static_cast<int32_t>(bits) >> 16);
   };
@@ -85,7 +85,7 @@ class HostSignReplica final : public SignReplica {
         sum += std::bit_cast<uint32_t>(value);
         squared += value * value;
       }
-      const uint32_t words[] = {sum, HashOf(state(block).anchor)};
+      const uint32_t words[] = {sum, BlockHash(state(block).anchor)};
       std::memcpy(digests[block].positive.data(), words, sizeof(words));
       digests[block].scale = squared;
     }
