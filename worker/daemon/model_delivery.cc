@@ -11,6 +11,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "core/hex.h"
 #include "core/status.h"
 #include "files/archive.h"
 #include "files/tree.h"
@@ -106,7 +107,7 @@ std::vector<Delivery> PendingDeliveries(const std::string& job_directories,
     if (lines.size() != 3 || lines[0] != coordinator) continue;
     Delivery& delivery = pending.emplace_back(Delivery{{}, lines[2], directory});
     delivery.access.set_job_id(directory.filename());
-    delivery.access.set_token(absl::HexStringToBytes(lines[1]));
+    delivery.access.set_token(BytesFromHex(lines[1]));
   }
   return pending;
 }
