@@ -23,8 +23,8 @@ namespace gg {
 namespace {
 
 // oneDNN wraps the arguments of each call in a small map: about a kilobyte (1.4 in oneDNN 3.13),
-// and some eighty calls in a step of resnet20.
-constexpr size_t kOneDnnBytesPerPass = 128 << 10;
+// and up to 120 calls in a step of resnet20, with the reorders that AVX2 needs.
+constexpr size_t kOneDnnBytesPerPass = 192 << 10;
 
 struct Way {
   std::string device;
