@@ -13,7 +13,7 @@ enum class IncidentKind {
   kLate, kLost, kCorrupt, kNonFinite, kNorm, kStale, kQuarantine, kDiverged, kMerged,
   kInterrupted, kResumed, kGroups, kResized, kResumeChanged, kCheckpoint, kModel, kBadRecord,
   kData, kRdmaLost, kRdmaBack, kRdmaPortLost, kRdmaPortBack, kUnmet, kLockStep, kScript, kUpload,
-  kRanks, kUnknown
+  kRanks, kUnconfirmed, kNoStep, kStalled, kNeverSaved, kUnknown
 };
 // clang-format on
 
@@ -52,6 +52,10 @@ inline constexpr IncidentRow kIncidentRows[] = {
     {IncidentKind::kScript, "script", "ScriptWarning"},
     {IncidentKind::kUpload, "upload", "UploadFailed"},
     {IncidentKind::kRanks, "ranks", "RanksUnreachable"},
+    {IncidentKind::kUnconfirmed, "unconfirmed", "SaveUnconfirmed"},
+    {IncidentKind::kNoStep, "no-step", "NoStep", false},
+    {IncidentKind::kStalled, "stalled", "Stalled"},
+    {IncidentKind::kNeverSaved, "never-saved", "NeverSaved"},
 };
 
 inline IncidentRow IncidentOf(IncidentKind kind) {

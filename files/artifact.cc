@@ -15,6 +15,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
 #include "core/checkpoint_id.h"
 #include "core/hex.h"
 #include "core/status.h"
@@ -25,18 +26,37 @@ namespace {
 constexpr int kMaxArtifactFiles = 16;
 constexpr uint64_t kMaxArtifactFileBytes = uint64_t{1} << 50;  // sums cannot overflow
 constexpr uint64_t kMaxCatchUpBytes = 256 << 20;               // seconds of a slow disk
+constexpr char kUnconfirmedSuffix[] = ".unconfirmed";
+
+std::vector<Artifact> NewestParts(const std::vector<Artifact>& artifacts, bool unconfirmed) {
+  std::map<std::pair<CheckpointId, int>, std::map<int, const Artifact*>, std::greater<>> found;
+  for (const Artifact& artifact : artifacts) {
+    const std::optional<CheckpointPart> part = ParsePartName(artifact.name());
+    if (part.has_value() && part->is_unconfirmed == unconfirmed)
+      found[{part->id, part->size}][part->rank] = &artifact;
+  }
+  std::vector<Artifact> newest;
+  for (const auto& [checkpoint, parts] : found) {
+    if (!unconfirmed && std::ssize(parts) < checkpoint.second) continue;
+    for (const auto& [rank, part] : parts) newest.push_back(*part);
+    break;
+  }
+  return newest;
+}
 
 }  // namespace
 
 std::string NameOf(const CheckpointPart& part) {
-  return absl::StrCat(NameOf(part.id), ".part-", part.rank, "-of-", part.size);
+  return absl::StrCat(NameOf(part.id), ".part-", part.rank, "-of-", part.size,
+                      part.is_unconfirmed ? kUnconfirmedSuffix : "");
 }
 
 std::optional<CheckpointPart> ParsePartName(absl::string_view name) {
   using Halves = std::pair<absl::string_view, absl::string_view>;
-  const Halves halves = absl::StrSplit(name, ".part-");
+  const Halves halves = absl::StrSplit(absl::StripSuffix(name, kUnconfirmedSuffix), ".part-");
   const Halves numbers = absl::StrSplit(halves.second, "-of-");
   CheckpointPart part{ParseCheckpointName(halves.first).value_or(CheckpointId())};
+  part.is_unconfirmed = absl::EndsWith(name, kUnconfirmedSuffix);
   const bool is_valid = absl::SimpleAtoi(numbers.first, &part.rank) &&
                         absl::SimpleAtoi(numbers.second, &part.size) && part.rank >= 0 &&
                         part.rank < part.size && NameOf(part) == name;
@@ -44,18 +64,11 @@ std::optional<CheckpointPart> ParsePartName(absl::string_view name) {
 }
 
 std::vector<Artifact> NewestWholeParts(const std::vector<Artifact>& artifacts) {
-  std::map<std::pair<CheckpointId, int>, std::map<int, const Artifact*>, std::greater<>> found;
-  for (const Artifact& artifact : artifacts) {
-    if (const auto part = ParsePartName(artifact.name()))
-      found[{part->id, part->size}][part->rank] = &artifact;
-  }
-  std::vector<Artifact> whole;
-  for (const auto& [checkpoint, parts] : found) {
-    if (std::ssize(parts) < checkpoint.second) continue;
-    for (const auto& [rank, part] : parts) whole.push_back(*part);
-    break;
-  }
-  return whole;
+  return NewestParts(artifacts, /*unconfirmed=*/false);
+}
+
+std::vector<Artifact> NewestUnconfirmedParts(const std::vector<Artifact>& artifacts) {
+  return NewestParts(artifacts, /*unconfirmed=*/true);
 }
 
 uint64_t BytesOf(const Artifact& artifact) {

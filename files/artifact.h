@@ -35,11 +35,14 @@ struct CheckpointPart {
   CheckpointId id;
   int rank = 0;
   int size = 1;
+  bool is_unconfirmed = false;  // The save may be torn, so no restart takes it.
 };
 std::string NameOf(const CheckpointPart& part);  // "checkpoint-000012-view-3.part-0-of-2"
 std::optional<CheckpointPart> ParsePartName(absl::string_view name);
 // Returns the parts of the newest whole checkpoint by rank, or none.
 std::vector<Artifact> NewestWholeParts(const std::vector<Artifact>& artifacts);
+// Returns the parts of the newest unconfirmed save by rank. Those of lost machines are missing.
+std::vector<Artifact> NewestUnconfirmedParts(const std::vector<Artifact>& artifacts);
 
 uint64_t BytesOf(const Artifact& artifact);
 // Differs for any two artifacts.

@@ -138,8 +138,11 @@ void FileStore::DropParts(const std::string& job_id, const CheckpointPart& arriv
   const auto whole = NewestWhole(job_id);
   for (const auto& [artifact, begun] : List(job_id)) {
     const std::optional<CheckpointPart> part = ParsePartName(artifact.name());
-    if (part.has_value() && part->id < arrived.id &&
-        !(whole.has_value() && part->id == whole->first))
+    if (!part.has_value() || part->id >= arrived.id) continue;
+    const bool is_newest_whole =
+        !part->is_unconfirmed && whole.has_value() && part->id == whole->first;
+    const bool is_outdated = whole.has_value() && part->id < whole->first;
+    if (!is_newest_whole && (is_outdated || part->is_unconfirmed == arrived.is_unconfirmed))
       Discard(PathOf(artifact));
   }
 }

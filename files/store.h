@@ -93,7 +93,8 @@ class FileStore {
   // Keeps the newest of each training, and `spared`.
   void DropCheckpoints(const std::string& job_id, const std::string& spared)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
-  // Deletes the parts that can no longer belong to the newest whole checkpoint.
+  // Deletes the parts that can no longer belong to the newest whole checkpoint, or to an unconfirmed
+  // save after it.
   void DropParts(const std::string& job_id, const CheckpointPart& arrived)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   absl::Status Commit(const Artifact& artifact, const std::filesystem::path& staging)

@@ -64,6 +64,14 @@ std::vector<std::string> PathsOf(const FileTree& tree) {
   return paths;
 }
 
+FileTree WrittenSince(const FileTree& earlier, FileTree tree) {
+  std::erase_if(tree, [&](const auto& file) {
+    const auto old = earlier.find(file.first);
+    return old != earlier.end() && old->second == file.second;
+  });
+  return tree;
+}
+
 uint64_t BytesOf(const FileTree& tree) {
   uint64_t bytes = 0;
   for (const auto& [path, stamp] : tree) bytes += stamp.bytes;

@@ -35,6 +35,8 @@ absl::StatusOr<FileTree> ListTree(const std::filesystem::path& parent, const std
 
 std::vector<std::string> PathsOf(const FileTree& tree);
 uint64_t BytesOf(const FileTree& tree);
+// Returns the entries of `tree` that `earlier` lacks, or has with another stamp.
+FileTree WrittenSince(const FileTree& earlier, FileTree tree);
 
 // Returns nothing for a directory that cannot be read.
 std::vector<std::filesystem::path> ChildrenOf(const std::filesystem::path& directory);

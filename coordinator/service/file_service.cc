@@ -8,6 +8,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "coordinator/service/wire.h"
+#include "coordinator/state/recovery/known_checkpoints.h"
 #include "core/checkpoint_id.h"
 #include "core/status.h"
 #include "files/backup.h"
@@ -38,6 +39,7 @@ struct JobFileFacts {
   std::string archive, resume_job;
   absl::Time closes;  // to its workers
   bool has_failed;    // its model may still come
+  uint64_t min_view;  // A save of an earlier start must not replace one of a later start.
 };
 
 absl::StatusOr<JobFileFacts> FileFactsOf(CoordinatorLoop& loop, const std::string& job_id) {
@@ -47,9 +49,11 @@ absl::StatusOr<JobFileFacts> FileFactsOf(CoordinatorLoop& loop, const std::strin
         if (job == nullptr) return NoSuchJob(job_id);
         // The workers of a failed job may still be saving what it has reached.
         const absl::Duration grace = absl::Hours(job->state == JobState::kFailed ? 1 : 0);
+        const uint64_t saved_view =
+            job->checkpoints.empty() ? 0 : IdOf(job->checkpoints.back().name).view;
         return JobFileFacts{job->spec.script.archive, job->spec.checkpoint.resume_job,
                             IsFinal(job->state) ? job->finished + grace : absl::InfiniteFuture(),
-                            job->state == JobState::kFailed};
+                            job->state == JobState::kFailed, std::max(job->first_view, saved_view)};
       });
 }
 
@@ -124,7 +128,9 @@ grpc::Status FileServiceImpl::Serve(const grpc::ServerContext& context,
       const bool delivers_model =
           own.has_failed &&
           (artifact.name().empty() || (use == Use::kWrite && artifact.name() == kModelArtifact));
-      if (SameMac(access.token(), store_->TokenOf(access.job_id())) &&
+      const std::optional<CheckpointPart> part = ParsePartName(artifact.name());
+      const bool is_stale = use == Use::kWrite && part.has_value() && part->id.view < own.min_view;
+      if (SameMac(access.token(), store_->TokenOf(access.job_id())) && !is_stale &&
           (RealClock().Now() < own.closes || delivers_model) &&
           (artifact.job_id() == access.job_id() || (is_input && use != Use::kWrite)))
         return absl::OkStatus();

@@ -21,7 +21,7 @@ namespace v1 = gossipgrad::v1;
 #define GG_PREPARED_FIELDS(X)                                                         \
   X(schedule_fingerprint) X(data_fingerprint) X(model_fingerprint) X(parameter_count) \
   X(steps_per_epoch) X(total_steps) X(transport) X(model_file_checksum) X(shuffles_first_shards) \
-  X(sends_16_bits) X(epochs) X(training) X(rounds)
+  X(sends_16_bits) X(epochs) X(training) X(rounds) X(ranks) X(saves_on_notice) X(bits)
 #define GG_PROGRESS_FIELDS(X)                                                        \
   X(step) X(epoch) X(loss) X(learning_rate) X(samples_per_second) X(comm_wait_ratio) \
   X(skipped_exchanges) X(partner_distance) X(completing) X(ring_wait_ratio) \
@@ -82,8 +82,13 @@ input::WorkerRegistered FromWire(const v1::Register& from, uint64_t session) {
   GG_REGISTER_FIELDS(GG_FROM_MESSAGE)
   to.bound_job = Clip(from.bound_job(), kMaxText);
   to.topology.insert(from.topology().begin(), from.topology().end());
-  return {session,     std::move(to),       Clip(from.job_id(), kMaxText),
-          from.view(), from.awaits_ready(), {from.saved_jobs().begin(), from.saved_jobs().end()}};
+  return {session,
+          std::move(to),
+          Clip(from.job_id(), kMaxText),
+          from.view(),
+          from.awaits_ready(),
+          {from.saved_jobs().begin(), from.saved_jobs().end()},
+          Clip(from.held_job(), kMaxText)};
 }
 
 absl::StatusOr<Input> FromWire(const v1::WorkerMessage& message, const input::Speaker& from) {
@@ -137,9 +142,16 @@ absl::StatusOr<Input> FromWire(const v1::WorkerMessage& message, const input::Sp
     case v1::WorkerMessage::kOrigin: {
       const v1::Origin& origin = message.origin();
       // Written so that "not a number" is none.
-      return input::WorkerOrigin{from, AboutOf(origin), Clip(origin.checkpoint(), kMaxText),
-                                 origin.epoch() > 0 ? origin.epoch() : 0};
+      return input::WorkerOrigin{
+          from,
+          AboutOf(origin),
+          Clip(origin.checkpoint(), kMaxText),
+          origin.epoch() > 0 ? origin.epoch() : 0,
+          origin.has_loaded() ? std::optional(origin.loaded()) : std::nullopt,
+          origin.has_step() ? std::optional(origin.step()) : std::nullopt};
     }
+    case v1::WorkerMessage::kHolding:
+      return input::WorkerHolding{from, Clip(message.holding().job_id(), kMaxText)};
     case v1::WorkerMessage::kLeaving:
       return input::WorkerLeaving{from, Clip(message.leaving().reason(), kMaxText)};
     case v1::WorkerMessage::kDeparting:

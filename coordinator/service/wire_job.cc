@@ -6,6 +6,7 @@
 #include "coordinator/service/wire.h"
 #include "coordinator/state/recovery/known_checkpoints.h"
 #include "coordinator/store/job_codec.h"
+#include "core/first_names.h"
 #include "core/incident.h"
 #include "core/utf8.h"
 #include "proto/codec/job_spec_codec.h"
@@ -226,6 +227,11 @@ v1::Job JobWithoutWorkers(const ClusterState& state, const Job& job, History his
   if (job.result.has_value()) *out.mutable_result() = ToProto(*job.result);
   AddConditions(job, &out);
   AddPaused(job, &out);
+  if (const std::vector<std::string> workers = DeliveringWorkers(state, job); !workers.empty()) {
+    AddCondition(&out, "Delivering", true, "WorkersStopping",
+                 absl::StrCat("the job is still stopping or uploading on ", FirstNames(workers, 3)),
+                 job.changed.running);
+  }
   if (job.counts_rounds) {
     AddCondition(&out, "CountsRounds", true, "Rounds",
                  "fields named epoch count the script's rounds", job.created);

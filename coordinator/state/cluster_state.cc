@@ -26,6 +26,24 @@ const Job* FindJobById(const ClusterState& state, absl::string_view id) {
   return &state.jobs.at(number->second);
 }
 
+bool IsDeliveringSave(const ClusterState& state, const Worker& worker) {
+  const Job* const job = worker.job_id.empty() ? FindJobById(state, worker.held_job) : nullptr;
+  return job != nullptr && job->spec.script.ddp && job->state != JobState::kSucceeded;
+}
+
+std::vector<std::string> DeliveringWorkers(const ClusterState& state, const Job& job) {
+  std::vector<std::string> ids;
+  if (HoldsWorkers(job.state) || job.state == JobState::kSucceeded) return ids;
+  const auto add = [&](const WorkerInfo& info) {
+    const auto worker = state.workers.find(info.worker_id);
+    if (worker != state.workers.end() && worker->second.held_job == job.id)
+      ids.push_back(info.worker_id);
+  };
+  for (const JobMember& member : job.members) add(member.worker);
+  if (job.members.empty()) std::ranges::for_each(job.former, add);
+  return ids;
+}
+
 const Job* FindJob(const ClusterState& state, absl::string_view name_or_id) {
   if (const Job* job = FindJobById(state, name_or_id)) return job;
   for (auto it = state.jobs.rbegin(); it != state.jobs.rend(); ++it) {

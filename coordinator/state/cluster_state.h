@@ -90,6 +90,10 @@ struct Worker {
   std::set<uint64_t> skipped_by;  // numbers of the jobs that have reported it as unreachable
   absl::Time readdressed = absl::InfinitePast();  // when it was told to announce its NAT's address
   std::map<std::string, CheckpointSearch> searches;  // by job id
+  std::string held_job;                              // as in gossipgrad.v1.Holding
+  // What it has done with its jobs (policy/machine_health.h).
+  bool has_succeeded = false;
+  std::set<std::string> failed_jobs;  // ids, since its last success
   friend bool operator==(const Worker&, const Worker&) = default;
 };
 
@@ -128,6 +132,11 @@ inline bool IsLarge(const ClusterState& state) {
 bool IsSuspect(const ClusterState& state, const Worker& worker, absl::Time now);
 // The registered workers of the job's remaining members.
 std::vector<const Worker*> RemainingWorkers(const ClusterState& state, const Job& job);
+
+// Returns whether the worker has left a DDP job, and still stops its program or uploads its save.
+bool IsDeliveringSave(const ClusterState& state, const Worker& worker);
+// Returns the ids of the workers that the job has released, and that still hold it.
+std::vector<std::string> DeliveringWorkers(const ClusterState& state, const Job& job);
 
 // By id, else the newest job of that name. Null when there is none.
 const Job* FindJob(const ClusterState& state, absl::string_view name_or_id);

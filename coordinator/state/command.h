@@ -51,9 +51,9 @@ struct NewView {
 struct Stop {
   std::string job_id;
   std::string reason;
-  bool unknown = false;          // nothing is known of the job here
-  bool save = false;             // the worker is departing with the last copy of the model
-  bool others_continue = false;  // as on the wire
+  bool unknown = false;                       // nothing is known of the job here
+  bool save = false;                          // no other worker continues with the model
+  bool others_continue = false;               // as on the wire
   std::optional<int> outcome = std::nullopt;  // likewise: a JobState, or 0
   std::string traceback = {};                 // likewise
 };

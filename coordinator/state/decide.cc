@@ -17,11 +17,13 @@
 #include "coordinator/state/members/membership.h"
 #include "coordinator/state/members/newcomers.h"
 #include "coordinator/state/members/regroup.h"
+#include "coordinator/state/members/resizing.h"
 #include "coordinator/state/members/revocation.h"
 #include "coordinator/state/members/roll_calls.h"
 #include "coordinator/state/members/scaling.h"
 #include "coordinator/state/members/sickness.h"
 #include "coordinator/state/members/stragglers.h"
+#include "coordinator/state/policy/machine_health.h"
 #include "coordinator/state/policy/worker_lost.h"
 #include "coordinator/state/recovery/checkpoints.h"
 #include "coordinator/state/recovery/holders.h"
@@ -62,6 +64,7 @@ Seat SeatOf(const ClusterState& state, const input::Speaker& from, const input::
 
 Decision OnProgress(const Job& job, Rank rank, const input::WorkerProgress& in, absl::Time now) {
   ProgressReport report = in.report;
+  if (report.step > 0) report.step += job.steps.first;
   if (in.about.view != job.view) {
     // Training goes on in the present one, with other partners.
     report.completing = false;
@@ -83,11 +86,12 @@ Decision OnProgress(const Job& job, Rank rank, const input::WorkerProgress& in, 
 Decision OnIncident(const Job& job, Rank rank, const input::WorkerIncident& in, absl::Time now) {
   Decision decision;
   const IncidentRow row = ParseIncident(in.reason);
-  JobNote note{now, row.warning, std::string(row.event),
-               absl::StrCat(Describe(job, rank), " at step ", in.step, ": ", in.reason,
-                            in.partner.empty() ? "" : absl::StrCat(", partner ", in.partner),
-                            in.detail.empty() ? "" : absl::StrCat(": ", in.detail)),
-               in.from.worker_id};
+  JobNote note{
+      now, row.warning, std::string(row.event),
+      absl::StrCat(Describe(job, rank), " at step ", job.steps.first + in.step, ": ", in.reason,
+                   in.partner.empty() ? "" : absl::StrCat(", partner ", in.partner),
+                   in.detail.empty() ? "" : absl::StrCat(": ", in.detail)),
+      in.from.worker_id};
   decision.events.push_back(event::JobNoted{job.id, std::move(note)});
   for (Event& sign : SignsOfSickness(job, rank, in, now)) {
     decision.events.push_back(std::move(sign));
@@ -148,6 +152,12 @@ struct Decider {
 
   Decision operator()(const input::WorkerHeartbeat& in) const { return Heard({}, in.from, {}); }
 
+  Decision operator()(const input::WorkerHolding& in) const {
+    Decision decision;
+    if (Live(state, in.from) != nullptr)
+      decision.events.emplace_back(event::JobHeld{in.from.worker_id, in.job_id});
+    return Heard(std::move(decision), in.from, {});
+  }
   Decision operator()(const input::WorkerPrepared& in) const {
     return OfJob(
         in, [&](const Job& job, Rank rank) { return OnPrepared(state, job, rank, in, now); },
@@ -172,7 +182,10 @@ struct Decider {
     });
   }
   Decision operator()(const input::WorkerIncident& in) const {
-    if (in.kind() == IncidentKind::kUpload && Live(state, in.from) != nullptr)
+    const bool may_come_late = in.kind() == IncidentKind::kUpload ||
+                               in.kind() == IncidentKind::kUnconfirmed ||
+                               in.kind() == IncidentKind::kNeverSaved;
+    if (may_come_late && Live(state, in.from) != nullptr)
       return Heard(OnUploadFailed(state, in, now), in.from, {});
     return OfMember(in, [&](const Job& job, Rank rank) {
       if (in.kind() == IncidentKind::kUnmet) return OnUnmet(state, job, rank, in, now);
@@ -258,12 +271,14 @@ struct Decider {
     if (decision.events.empty()) decision = ForgetOldJob(state, now);
     if (decision.events.empty()) decision = RenewModels(state, now);
     if (decision.events.empty()) decision = ReleaseMembers(state, now);
+    if (decision.events.empty()) decision = DrainFailingWorker(state, now);
     if (decision.events.empty()) decision = RecruitSuccessor(state, now);
     if (decision.events.empty()) decision = Place(state, now);
     if (decision.events.empty()) decision = YieldWorkers(state, now);
     if (decision.events.empty()) decision = Admit(state, now);
     if (decision.events.empty()) decision = RegroupUnmet(state, now);
     if (decision.events.empty()) decision = Recruit(state, now);
+    if (decision.events.empty()) decision = ResizeByRestart(state, now);
     if (decision.events.empty()) decision = DeclareReady(state, now);
     if (decision.events.empty()) decision = JudgePace(state, now);
     if (decision.events.empty()) decision = Retune(state, now);

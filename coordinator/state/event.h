@@ -50,6 +50,7 @@ struct JobPutBack {
   bool restarts = false;  // from a checkpoint or a saved model
   bool unfit = false;     // the worker cannot prepare the job; others may
   bool evicted = false;   // the restart does not count against spec.checkpoint.restarts
+  bool lost = false;      // with `evicted`: a machine was lost without notice
   friend bool operator==(const JobPutBack&, const JobPutBack&) = default;
 };
 // The job is to pause at its next checkpoint; or, not wanted any more or not possible, to go on as before.
@@ -153,6 +154,10 @@ struct JobOrigin {
   double epoch = 0;  // of the checkpoint; 0 = they begin anew
   std::vector<std::string>
       passed_over;  // newer checkpoints, of which they have found none that is sound
+  // The rest is about a DDP program.
+  uint64_t step = 0;        // from which it continues
+  bool is_exact = false;    // the program has named that step itself
+  int64_t lost_steps = -1;  // as in JobProgress
   friend bool operator==(const JobOrigin&, const JobOrigin&) = default;
 };
 // Durable once the checkpoint is whole. Takes the place of what was known of it, but until then
@@ -201,7 +206,24 @@ struct WorkerJoined {
   uint64_t view = 0;                        // that it says it is in
   bool awaits_ready = false;
   std::set<std::string> saved_jobs = {};  // as in input::WorkerRegistered
+  std::string held_job = {};              // likewise
   friend bool operator==(const WorkerJoined&, const WorkerJoined&) = default;
+};
+struct JobHeld {
+  std::string worker_id;
+  std::string held_job;  // as in Worker
+  friend bool operator==(const JobHeld&, const JobHeld&) = default;
+};
+struct FailureCharged {  // adds to Worker::failed_jobs
+  std::string worker_id;
+  std::string failed_job;
+  friend bool operator==(const FailureCharged&, const FailureCharged&) = default;
+};
+struct RestartWished {
+  std::string job_id;
+  std::optional<RestartWish> wish;
+  std::vector<std::string> offered = {};  // adds to Job::offered
+  friend bool operator==(const RestartWished&, const RestartWished&) = default;
 };
 struct WorkerReadied {
   std::string worker_id;
@@ -310,6 +332,7 @@ struct ModelAsked {  // this member, which has finished, is to write the trained
 struct MemberComplained {
   std::string job_id;
   Complaint complaint;
+  bool replaces = false;  // It says more about the cause than the job's earlier complaint.
   friend bool operator==(const MemberComplained&, const MemberComplained&) = default;
 };
 struct NewcomerAssigned {
@@ -389,7 +412,8 @@ using Event = std::variant<
     event::NewcomerPrepared, event::NewcomerGone, event::JobNoted, event::WorkerReadied,
     event::DepartureAnnounced, event::TuningWatched, event::ClusterSwept, event::LossGathered,
     event::PathsProbed, event::WorkerReaddressed, event::CheckpointSought, event::UploadsListed,
-    event::Revoked, event::ScriptFailed>;
+    event::Revoked, event::ScriptFailed, event::JobHeld, event::FailureCharged,
+    event::RestartWished>;
 
 bool IsDurable(const Event& event);
 

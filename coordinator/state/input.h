@@ -82,6 +82,11 @@ struct WorkerRegistered {
   uint64_t view = 0;        // of that job, the newest that it knows
   bool awaits_ready = false;
   std::set<std::string> saved_jobs = {};  // ids of the jobs whose saved model it can read
+  std::string held_job = {};              // as in gossipgrad.v1.Holding
+};
+struct WorkerHolding {
+  Speaker from;
+  std::string job_id;  // "" = none
 };
 struct WorkerHeartbeat {
   Speaker from;
@@ -124,8 +129,10 @@ struct WorkerCheckpointed {
 struct WorkerOrigin {
   Speaker from;
   About about;
-  std::string checkpoint;  // that it begins with; "" = none
-  double epoch = 0;        // of that
+  std::string checkpoint;                       // that it begins with; "" = none
+  double epoch = 0;                             // of that
+  std::optional<bool> loaded = std::nullopt;    // as in gossipgrad.v1.Origin
+  std::optional<uint64_t> step = std::nullopt;  // likewise
 };
 struct WorkerFailed {
   Speaker from;
@@ -192,7 +199,7 @@ using Input =
                  input::WorkerFailed, input::WorkerCheckpointed, input::WorkerOrigin,
                  input::WorkerLeaving, input::WorkerDeparting, input::WorkerDisconnected,
                  input::Tick, input::Recovered, input::WorkerProbed, input::WorkerFoundCheckpoint,
-                 input::CheckpointsUploaded, input::Revoke>;
+                 input::CheckpointsUploaded, input::Revoke, input::WorkerHolding>;
 
 }  // namespace gg
 

@@ -101,6 +101,10 @@ struct PreparedReport {
   std::map<std::string, std::string> traits = {};
   std::string device = {};
   bool rounds = false;
+  // These three are about a DDP program, as in gossipgrad.v1.Prepared.
+  uint32_t ranks = 0;
+  bool saves_on_notice = false;
+  uint32_t bits = 0;
   friend bool operator==(const PreparedReport&, const PreparedReport&) = default;
 };
 
@@ -316,6 +320,8 @@ struct JobProgress {
   double test_loss = -1;    // of the last evaluation; negative = not known
   LoggedValues logged = {};
   double evaluation_ratio = 0;
+  uint32_t bits = 0;        // as in gossipgrad.v1.JobProgress
+  int64_t lost_steps = -1;  // likewise; negative = not known
   friend bool operator==(const JobProgress&, const JobProgress&) = default;
 };
 
@@ -372,12 +378,33 @@ struct PauseWish {
   friend bool operator==(const PauseWish&, const PauseWish&) = default;
 };
 
-// A worker gave up and blames another one (failure.h).
+// A running job is to restart with other members at its next checkpoint (members/resizing.h).
+struct RestartWish {
+  absl::Time since;
+  std::string checkpoint;    // The newest at that time; "" = none.
+  bool is_demanded = false;  // By a drain or `ggctl scale`, so the wait has a limit.
+  friend bool operator==(const RestartWish&, const RestartWish&) = default;
+};
+
+// The steps of a DDP program across its starts (recovery/program_steps.h).
+struct ProgramSteps {
+  uint64_t first = 0;        // The present start continues from it. Its workers count from 0.
+  uint64_t reached = 0;      // The last start ended there. It is 0 once the loss has been counted.
+  uint64_t kept = 0;         // The furthest step that was saved or loaded.
+  uint64_t loaded = 0;       // The furthest step from which the program says that it has resumed.
+  bool starts_over = false;  // Its last restart loaded nothing, although there was a save.
+  bool is_counted = true;    // No restart has lost an unknown number of steps.
+  friend bool operator==(const ProgramSteps&, const ProgramSteps&) = default;
+};
+
+// A worker has failed, and another one may be the cause (failure.h).
 struct Complaint {
   Rank rank = 0;
   absl::Time time;
   absl::StatusCode code = absl::StatusCode::kOk;
-  std::string message;  // with the name of the code
+  std::string message;         // with the name of the code
+  bool script_fault = false;   // as in gossipgrad.v1.Failed
+  std::string traceback = {};  // likewise
   friend bool operator==(const Complaint&, const Complaint&) = default;
 };
 
@@ -464,10 +491,11 @@ struct NoteBurst {
 
 // What a large job remembers where a small one looks at all members. Volatile.
 struct JobDigest {
-  absl::Time heard = absl::InfinitePast();  // the last message of a remaining member
-  uint64_t unmet_view = 0;                  // the newest Worker::unmet_view
-  double typical_step = 0;                  // median of MemberPace::typical_step; 0 = not known
-  std::map<std::string, NoteBurst> bursts;  // by JobNote::reason
+  absl::Time heard = absl::InfinitePast();    // the last message of a remaining member
+  absl::Time stepped = absl::InfinitePast();  // the last report of a new step
+  uint64_t unmet_view = 0;                    // the newest Worker::unmet_view
+  double typical_step = 0;                    // median of MemberPace::typical_step; 0 = not known
+  std::map<std::string, NoteBurst> bursts;    // by JobNote::reason
   friend bool operator==(const JobDigest&, const JobDigest&) = default;
 };
 
@@ -524,6 +552,11 @@ struct Job {
   bool counts_rounds = false;  // what reports call its epochs are rounds
   std::optional<Complaint> complaint;  // the first one, until it is explained or the job ends
   std::optional<PauseWish> pause;
+  std::optional<RestartWish> restart_wish;
+  std::set<std::string>
+      offered;  // Workers for which it has restarted, and which it then did not get.
+  ProgramSteps steps;
+  uint32_t ranks = 0;        // of a DDP program when it last ran; 0 = not known
   std::string model_writer;  // member that was asked to write the model, having finished; "" = none
   std::string
       saved_by;  // worker that left with the last copy of the model, until the job runs again
@@ -537,7 +570,9 @@ struct Job {
   std::vector<std::string> mismatches;   // for the result, since notes get displaced
   std::optional<JobMember> predecessor;  // of an earlier start, with the traits of its data alone
   int64_t restarts = 0;                  // times that it has begun again from one
-  int64_t futile_restarts = 0;           // of these, since the last new one
+  int64_t futile_restarts = 0;           // of these, after failures since its last progress
+  int64_t futile_losses = 0;             // likewise, after lost machines
+  int64_t early_failures = 0;  // starts in a row that have failed soon, whatever they saved
   std::map<std::string, ScriptFailures> script_failures;  // by worker_id
   std::string traceback;                                  // of the last of them
   std::string traceback_worker;                           // its worker_id

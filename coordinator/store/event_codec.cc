@@ -107,6 +107,7 @@ struct Encoder {
     to->set_worker_id(e.worker_id);
     to->set_restarts(e.restarts);
     to->set_unfit(e.unfit);
+    to->set_lost(e.lost);
     to->set_evicted(e.evicted);
   }
   void operator()(const event::PauseWished& e) const {
@@ -138,6 +139,9 @@ struct Encoder {
     *to->mutable_time() = ToProto(e.time);
     to->set_epoch(e.epoch);
     to->mutable_passed_over()->Assign(e.passed_over.begin(), e.passed_over.end());
+    to->set_step(e.step);
+    to->set_is_exact(e.is_exact);
+    if (e.lost_steps >= 0) to->set_lost_steps(e.lost_steps);
   }
   void operator()(const event::JobAdvanced& e) const {
     pb::Advanced* to = out->mutable_advanced();
@@ -376,7 +380,7 @@ absl::StatusOr<Event> DecodeEvent(absl::string_view bytes) {
       return event::JobPutBack{stored.put_back().job_id(),   FromProto(stored.put_back().time()),
                                stored.put_back().reason(),   stored.put_back().worker_id(),
                                stored.put_back().restarts(), stored.put_back().unfit(),
-                               stored.put_back().evicted()};
+                               stored.put_back().evicted(),  stored.put_back().lost()};
     case pb::StoredEvent::kPauseWished:
       return event::PauseWished{stored.pause_wished().job_id(),
                                 FromProto(stored.pause_wished().time()),
@@ -393,7 +397,11 @@ absl::StatusOr<Event> DecodeEvent(absl::string_view bytes) {
           stored.origin().job_id(),
           FromProto(stored.origin().time()),
           stored.origin().epoch(),
-          {stored.origin().passed_over().begin(), stored.origin().passed_over().end()}};
+          {stored.origin().passed_over().begin(), stored.origin().passed_over().end()},
+          stored.origin().step(),
+          stored.origin().is_exact(),
+          stored.origin().has_lost_steps() ? static_cast<int64_t>(stored.origin().lost_steps())
+                                           : -1};
     case pb::StoredEvent::kRegrouped:
       return ReadRegrouped(stored.regrouped());
     case pb::StoredEvent::kRegroupedByChange:

@@ -21,7 +21,7 @@ namespace v1 = gossipgrad::v1;
 #define GG_JOB_PROGRESS_FIELDS(X) \
   X(step) X(total_steps) X(epoch) X(total_epochs) X(loss) X(learning_rate) X(samples_per_second) \
   X(comm_wait_ratio) X(test_accuracy) X(eta_seconds) X(ring_wait_ratio) X(regression) \
-  X(evaluation_ratio)
+  X(evaluation_ratio) X(bits)
 #define GG_POINT_FIELDS(X) \
   X(epoch) X(step) X(train_seconds) X(sent_bytes) X(train_loss) X(test_accuracy) \
   X(consensus_distance) X(comm_wait_ratio) X(ring_wait_ratio) X(ring_sent_bytes)
@@ -60,6 +60,7 @@ PairingReport FromProto(const v1::Pairing& from) {
 
 v1::JobProgress ToProto(const JobProgress& from) {
   v1::JobProgress to;
+  GG_KNOWN_TO_MESSAGE(lost_steps)
   GG_JOB_PROGRESS_FIELDS(GG_TO_MESSAGE)
   GG_LOGGED_TO_MESSAGE()
   GG_KNOWN_TO_MESSAGE(test_loss)
@@ -75,6 +76,7 @@ void AddCurve(const JobProgress& from, v1::JobProgress* to) {
 
 JobProgress FromProto(const v1::JobProgress& from) {
   JobProgress to;
+  if (from.has_lost_steps()) to.lost_steps = static_cast<int64_t>(from.lost_steps());
   GG_JOB_PROGRESS_FIELDS(GG_FROM_MESSAGE)
   GG_LOGGED_FROM_MESSAGE()
   GG_KNOWN_FROM_MESSAGE(test_loss)

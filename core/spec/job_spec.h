@@ -202,8 +202,9 @@ struct CheckpointSpec {
   int64_t restarts = 3;  // times that the job begins again from its newest when workers are gone
   int64_t replicas = 0;  // workers that write theirs; 0 = all
   bool upload = false;   // one replica of each goes to the coordinator
-  double wait_seconds = 300;    // for a worker that has the newest
-  std::string resume_job = {};  // id of the job whose uploads fill resume_from; "" = none
+  double wait_seconds = 300;        // for a worker that has the newest
+  std::string resume_job = {};      // id of the job whose uploads fill resume_from; "" = none
+  double save_wait_seconds = 1800;  // for the next checkpoint, by a stop that can wait
   friend bool operator==(const CheckpointSpec&, const CheckpointSpec&) = default;
 };
 
@@ -222,6 +223,7 @@ struct ScriptSpec {
   std::string mismatch = "warn";  // warn | fail | ignore
   std::string setup = {};         // a shell command that runs once on each machine; "" = none
   std::vector<std::string> secrets = {};  // names of variables whose values travel beside the spec
+  bool use_step_timeout = false;          // step_timeout_seconds also applies with `ddp`
   friend bool operator==(const ScriptSpec&, const ScriptSpec&) = default;
 };
 

@@ -195,6 +195,36 @@ absl::StatusOr<std::vector<std::string>> ParseWords(absl::string_view text) {
   return words;
 }
 
+absl::StatusOr<std::vector<std::string>> ParseCommand(absl::string_view text) {
+  const std::string lines = absl::StrReplaceAll(text, {{"\r\n", "\n"}, {"\r", "\n"}});
+  text = absl::StripLeadingAsciiWhitespace(lines);
+  if (absl::StartsWith(text, "[")) return ParseWords(text);
+  std::vector<std::string> words;
+  absl::string_view further_line;  // It is set from a line break to the next flag.
+  while (!text.empty()) {
+    if (absl::ConsumePrefix(&text, "\\\n")) continue;
+    if (absl::ascii_isspace(static_cast<unsigned char>(text[0]))) {
+      if (text[0] == '\n' && !words.empty()) further_line = text.substr(1, text.find('\n', 1) - 1);
+      text.remove_prefix(1);
+      continue;
+    }
+    if (absl::StartsWith(text, "\\ ") || absl::StartsWith(text, "\\\t")) {
+      return absl::InvalidArgumentError(
+          "a backslash before a space does not continue the line; remove the space, and in YAML "
+          "write `command: |`, which keeps line breaks");
+    }
+    std::string& word = words.emplace_back();
+    if (absl::Status taken = TakeWord(text, /*in_list=*/false, word); !taken.ok()) return taken;
+    if (word.size() > 1 && word[0] == '-') further_line = "";
+    if (further_line.empty() || absl::StrContains(word, '=')) continue;
+    return absl::InvalidArgumentError(
+        absl::StrCat("the line ", QuotedValue(absl::StripAsciiWhitespace(further_line)),
+                     " would become arguments of the line before it; to run both, write "
+                     "[sh, -c, \"FIRST && SECOND\"]; to continue a line, end it with a backslash"));
+  }
+  return words;
+}
+
 std::string WordsText(const std::vector<std::string>& words) {
   const auto append = [](std::string* out, const std::string& word) {
     if (!word.empty() && word.find_first_of(" \t\n\v\f\r,'\"\\") == std::string::npos) {

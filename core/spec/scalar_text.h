@@ -34,6 +34,9 @@ absl::StatusOr<bool> ParseBool(absl::string_view text);
 absl::StatusOr<std::vector<std::string>> ParseWords(absl::string_view text);
 // The second of these forms.
 std::string WordsText(const std::vector<std::string>& words);
+// Splits one command as ParseWords does, and refuses a line that a shell would run as a second one.
+// A further line must follow a backslash, or have only NAME=VALUE words before its first flag.
+absl::StatusOr<std::vector<std::string>> ParseCommand(absl::string_view text);
 
 // `text` in quotes for a message, cut if it is long.
 std::string QuotedValue(absl::string_view text);

@@ -308,7 +308,9 @@ absl::StatusOr<FieldValue> ParseScalar(const Field& field, absl::string_view tex
       return FieldValue(std::move(v));
     }
     case FieldType::kStringList: {
-      GG_ASSIGN_OR_RETURN(std::vector<std::string> v, ParseWords(text));
+      GG_ASSIGN_OR_RETURN(std::vector<std::string> v, field.path == "spec.script.command"
+                                                          ? ParseCommand(text)
+                                                          : ParseWords(text));
       return FieldValue(std::move(v));
     }
     case FieldType::kStringMap:

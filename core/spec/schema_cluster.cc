@@ -236,8 +236,8 @@ std::vector<Field> ClusterFields() {
 
       Text("spec.checkpoint.folder", GG_REF(checkpoint.folder),
            "Checkpoint directory, local to each worker or shared. A relative path is resolved "
-           "against the job file's directory. Empty = no checkpoints. With `script.ddp` and "
-           "`--upload`: the directory or file in which the program keeps its own."),
+           "against the job file's directory. Empty = no checkpoints. With `script.ddp`: "
+           "the directory or file in which the program keeps its own."),
       Int("spec.checkpoint.every_epochs", GG_REF(checkpoint.every_epochs), "epochs",
           From(0, 1000000),
           "Write a checkpoint every N epochs, or rounds in a script that has them. 0 = none at "
@@ -253,8 +253,10 @@ std::vector<Field> ClusterFields() {
            "checkpoint in it. A relative path is resolved against the job file's directory. Empty "
            "= start from scratch."),
       Int("spec.checkpoint.restarts", GG_REF(checkpoint.restarts), "", From(0, 1000000),
-          "How many times the job may restart from its newest checkpoint when too few workers "
-          "remain. A new checkpoint resets the count. That needs `folder` or `script.ddp`. "
+          "How many times the job may restart after a failure of its program. Progress resets the "
+          "count, and a machine that leaves or is lost does not add to it. 0 = no restart after "
+          "any "
+          "fault. Restarts need `folder` or `script.ddp`. "
           "It also limits how often one worker starts its script again after an exception."),
       Int("spec.checkpoint.replicas", GG_REF(checkpoint.replicas), "workers", From(0, 1000000),
           "How many workers write their replica, so that a checkpoint's size does not grow with "
@@ -270,6 +272,10 @@ std::vector<Field> ClusterFields() {
       Text("spec.checkpoint.resume_job", GG_REF(checkpoint.resume_job),
            "Id of an earlier job. If no worker has its checkpoint in `resume_from`, one downloads "
            "it from the coordinator. `ggctl restart` sets this."),
+      Float("spec.checkpoint.save_wait_seconds", GG_REF(checkpoint.save_wait_seconds), "seconds",
+            From(0, 31536000),
+            "How long a pause, a drain or a resize waits for the next checkpoint before it stops "
+            "the job anyway."),
 
       Words("spec.script.command", GG_REF(script.command),
             "The program and its arguments: `[python, train.py, --epochs, 3]`. A single string is "
@@ -285,7 +291,10 @@ std::vector<Field> ClusterFields() {
       Float("spec.script.step_timeout_seconds", GG_REF(script.step_timeout_seconds), "seconds",
             From(0.1, 604800),
             "The script counts as hung after this long without finishing a step. Allow for "
-            "compilation and evaluation."),
+            "compilation and evaluation. A DDP program has no timeout unless the job sets one."),
+      Bool("spec.script.use_step_timeout", GG_REF(script.use_step_timeout),
+           "The step timeout applies to a DDP program. It is true if a job with `ddp` sets "
+           "`step_timeout_seconds`."),
       Bool("spec.script.use_job_seed", GG_REF(script.use_job_seed),
            "`train.seed` decides the sample order and random numbers, instead of the script's own "
            "seed. It is true if the job sets `train.seed`."),

@@ -61,27 +61,32 @@ bool NamesProgramsFiles(absl::string_view path) {
 
 // As InsteadOfEngineField, for what an unchanged DDP program does by itself.
 absl::string_view InsteadWithDdp(absl::string_view path) {
-  if (path == "spec.checkpoint.restarts") return "";
+  if (path == "spec.checkpoint.restarts" || path == "spec.checkpoint.folder" ||
+      path == "spec.checkpoint.save_wait_seconds")
+    return "";
   if (absl::StartsWith(path, "spec.checkpoint.") || path == "spec.model.output")
     return "the program saves and loads its own files";
   if (path == "spec.train.seed") return "the program sets its own seed";
-  if (path == "spec.workers.stragglers") return "the program needs all its ranks";
-  return path == "spec.script.step_timeout_seconds" ? "torch's own timeouts apply" : "";
+  return path == "spec.workers.stragglers" ? "the program needs all its ranks" : "";
 }
 
 void CheckDdpCheckpoints(const JobSpec& spec, std::vector<FieldError>& out) {
   const CheckpointSpec& checkpoint = spec.checkpoint;
-  if (checkpoint.folder.empty() && !checkpoint.upload) return;
+  if (!checkpoint.upload &&
+      (spec.script.archive.empty() || !IsBelowJobDirectory(checkpoint.folder)))
+    return;  // The workers only watch a directory on a shared disk.
   // Without an archive, only the worker knows the program's directory.
   if (checkpoint.folder.empty() ||
       (!spec.script.archive.empty() && !IsBelowJobDirectory(checkpoint.folder))) {
     out.push_back(
         {"spec.checkpoint.folder",
          "must name the program's checkpoint directory or file, below the uploaded directory",
-         "for example --set checkpoint.folder=checkpoints; a shared disk needs neither this nor "
-         "checkpoint.upload"});
+         "for example --set checkpoint.folder=checkpoints; for a directory that all workers share, "
+         "add "
+         "--set checkpoint.upload=false"});
   } else if (!checkpoint.upload) {
-    out.push_back({"spec.checkpoint.upload", "must be true if a DDP program names its checkpoints",
+    out.push_back({"spec.checkpoint.upload",
+                   "must be true if a DDP program saves below its uploaded directory",
                    "remove it, or spec.checkpoint.folder"});
   }
 }
@@ -280,7 +285,9 @@ void ApplyScriptDefaults(const FieldPaths& written, JobSpec* spec) {
   }
   if (spec->script.ddp && OwnsDirectory(*spec) && !written.contains("spec.checkpoint.upload"))
     spec->checkpoint.upload = !spec->checkpoint.folder.empty();
-  // Workers cannot tell a default from a choice, so these two record the choice.
+  // Workers cannot tell a default from a choice, so these three record the choice.
+  if (spec->script.ddp && !written.contains("spec.script.use_step_timeout"))
+    spec->script.use_step_timeout = written.contains("spec.script.step_timeout_seconds");
   if (!written.contains("spec.script.use_job_seed"))
     spec->script.use_job_seed = written.contains("spec.train.seed");
   if (!written.contains("spec.script.step_gaps")) {

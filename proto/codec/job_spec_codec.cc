@@ -97,16 +97,19 @@ namespace v1 = gossipgrad::v1;
   X(transport)                  \
   X(start_timeout_seconds)      \
   X(lost) X(min_left) X(stragglers) X(straggler_factor) X(partition) X(max_seconds) X(dedicated)
-#define GG_CHECKPOINT_FIELDS(X, L) \
-  X(folder)                        \
-  X(every_epochs)                  \
-  X(every_steps)                   \
-  X(keep) X(resume_from) X(restarts) X(replicas) X(upload) X(wait_seconds) X(resume_job)
+#define GG_CHECKPOINT_FIELDS(X, L)                                               \
+  X(folder)                                                                      \
+  X(every_epochs)                                                                \
+  X(every_steps)                                                                 \
+  X(keep)                                                                        \
+  X(resume_from) X(restarts) X(replicas) X(upload) X(wait_seconds) X(resume_job) \
+      X(save_wait_seconds)
 #define GG_SCRIPT_FIELDS(X, L) \
   L(command)                   \
   X(directory)                 \
   X(step_timeout_seconds)      \
-  X(use_job_seed) X(step_gaps) X(processes) X(ddp) X(archive) X(mismatch) X(setup) L(secrets)
+  X(use_job_seed)              \
+  X(step_gaps) X(processes) X(ddp) X(archive) X(mismatch) X(setup) L(secrets) X(use_step_timeout)
 
 #define GG_WRITE_ONE(field) to->set_##field(from.field);
 #define GG_WRITE_LIST(field) to->mutable_##field()->Assign(from.field.begin(), from.field.end());

@@ -347,6 +347,7 @@ class StreamAgent final : public Agent {
     WorkerMessage hello;
     *hello.mutable_register_() = options_.registration;
     hello.mutable_register_()->set_view_checksum(view_checksum);
+    if (options_.held_job) hello.mutable_register_()->set_held_job(options_.held_job());
     if (options_.saved_jobs) {
       for (const std::string& id : options_.saved_jobs())
         hello.mutable_register_()->add_saved_jobs(id);

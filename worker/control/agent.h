@@ -57,6 +57,7 @@ struct AgentOptions {
   // Sent first on each stream; protocol_version, job and view are filled in.
   gossipgrad::v1::Register registration;
   std::function<std::vector<std::string>()> saved_jobs = nullptr;  // asked for each registration
+  std::function<std::string()> held_job = nullptr;                 // likewise
   // Returns WorkerMetrics.report, as often as the coordinator asks. It runs on a third thread, so a
   // slow GPU driver delays no heartbeat.
   std::function<std::string()> metrics_report = nullptr;

@@ -219,7 +219,8 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
       ->capture_default_str()
       ->check(CLI::Range(0.0, 1e9));
   app.add_option("--grace-seconds", grace_seconds,
-                 "time allowed for handing over or saving the model on shutdown; the supervisor "
+                 "time allowed for a script to exit when it is stopped, and for handing over or "
+                 "saving the model on shutdown; the supervisor "
                  "should wait a little longer before it kills the worker")
       ->capture_default_str()
       ->check(CLI::Range(1.0, 1e6));

@@ -32,6 +32,7 @@
 #include "telemetry/prometheus_sink.h"
 #include "worker/control/agent.h"
 #include "worker/daemon/environment.h"
+#include "worker/daemon/job_hold.h"
 #include "worker/daemon/log_reader.h"
 #include "worker/daemon/log_shipper.h"
 #include "worker/daemon/own_address.h"
@@ -194,12 +195,18 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
                              .host = flags_.advertise_host.empty()
                                          ? ParseHostPort(flags_.listen)->host
                                          : flags_.advertise_host,
-                             .transfers = transfers_.get()};
+                             .transfers = transfers_.get(),
+                             .grace = flags_.grace};
     parts.make_workload = std::bind_front(MakeWorkloadOn, scripts);
     parts.run_ddp = std::bind_front(RunDdpOn, scripts);
     parts.interrupted = [this](const absl::Status& why) {
       transfers_->OnInterrupted();
       if (attached_ != nullptr) attached_->Dismiss(std::string(why.message()));
+    };
+    parts.taken = [this](const gossipgrad::v1::Assign& assign) { hold_.Begin(assign); };
+    parts.released = [this](uint64_t view) {
+      shipper_.Flush();
+      transfers_->AfterUploads([this, view] { hold_.End(view); });
     };
     parts.transports = {.plain = transport_.get(), .rdma = rdma_.transport.get()};
     parts.metrics = metrics_.get();
@@ -259,27 +266,33 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     log_->Log(run_fails ? LogLevel::kError : LogLevel::kInfo, "worker ends",
               {{"reason", reason}, {"exit_code", absl::StrCat(code)}});
     const absl::Time begin = RealClock().Now();
+    const bool stops_ddp =
+        supports_handover_ && attached_ == nullptr && hold_.DepartFromDdpJob(reason);
+    bool has_departed = stops_ddp;
     if (code == kExitSignal + SIGTERM && supports_handover_) {
       runner_->orders().HandOver(begin + kHandoverShare * flags_.grace,
                                  [&](const std::string& job_id) {
                                    gossipgrad::v1::WorkerMessage message;
                                    message.mutable_departing()->set_job_id(job_id);
                                    message.mutable_departing()->set_reason(reason);
+                                   has_departed = true;
                                    Send(std::move(message));
                                  });
     }
     // A job that is kept is written first, and the coordinator told of that; else nobody need wait for our last step.
-    const bool keeps = runner_->orders().keeps_state();
+    const bool keeps = runner_->orders().keeps_state() || stops_ddp;
+    // The stream also stays for the last lines of a script, if the job no longer counts on it.
+    const bool stays = keeps || (has_departed && flags_.allow_scripts);
     const absl::Time now = RealClock().Now();
     shipper_.Flush();
-    if (!keeps) agent_->Leave(reason, now + kGoodBye);
+    if (!stays) agent_->Leave(reason, now + kGoodBye);
     // Stopping a script may take a while, and its weights may still have to be uploaded.
     const absl::Time deadline =
         keeps || console_ != nullptr ? begin + flags_.grace : now + kGoodBye + kJobEnd;
     const bool ended =
         runner_->Shutdown(reason, std::max(deadline, Signal().deadline + kScriptKill));
-    if (keeps) shipper_.Flush();
-    if (keeps) agent_->Leave(reason, RealClock().Now() + kGoodBye);
+    if (stays) shipper_.Flush();
+    if (stays) agent_->Leave(reason, RealClock().Now() + kGoodBye);
     if (!ended) {
       log_->Warning("the job did not stop in time: exiting anyway");
       std::_Exit(code);
@@ -415,6 +428,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     options.tls = tls_;
     options.timeout = flags_.coordinator_timeout;
     options.saved_jobs = [this] { return SavedJobs(saved_models_); };
+    options.held_job = [this] { return hold_.job_id(); };
     options.metrics_report = [this] {
       RefreshMetrics();
       return metrics_->Report();
@@ -504,6 +518,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     if (console_ != nullptr && !registered.binds_workers())
       RequestExit(kExitBadConfig, "the coordinator is too old for --job: upgrade it");
     shipper_.SetConnected(true);
+    hold_.RepeatDeparture();
     supports_handover_ = registered.supports_handover();
     if (!registered.supports_handover()) ready_ = true;
     for (const std::string& id : registered.ended_jobs()) DeleteSavedModel(saved_models_, id);
@@ -560,6 +575,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
   Mutex agent_mu_;
   std::unique_ptr<Agent> agent_;  // set once, under agent_mu_
   LogShipper shipper_{{std::bind_front(&Daemon::Send, this), [this] { return Sending(); }}};
+  JobHold hold_{std::bind_front(&Daemon::Send, this)};
   std::unique_ptr<Logger> log_;
   RunConsole* console_ = nullptr;  // log_, if the worker exits with its job
   std::unique_ptr<GrpcLog> grpc_log_;

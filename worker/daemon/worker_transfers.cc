@@ -183,7 +183,15 @@ bool WorkerTransfers::KeepForLater(const Delivery& delivery) {
 void WorkerTransfers::OnInterrupted() {
   Observe({});
   const Assignment job = assignment();
-  if (!IsWrittenByJob(job.final_weights, job.job_directory)) return;
+  if (IsWrittenByJob(job.final_weights, job.job_directory)) UploadModelLater(job);
+}
+
+void WorkerTransfers::SalvageOutput() {
+  const Assignment job = assignment();
+  if (job.must_deliver && CheckOutputIsWritten(job).ok()) UploadModelLater(job);
+}
+
+void WorkerTransfers::UploadModelLater(const Assignment& job) {
   uploads_.Post(job.output, [this, job] {
     const absl::Status status = UploadModel(job, [this] { return uploads_.MayContinue(); });
     if (status.ok()) return;

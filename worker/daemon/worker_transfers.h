@@ -48,6 +48,10 @@ class WorkerTransfers final : public JobTransfers {
 
   // The job has failed or was stopped here. A script may raise after its model is written.
   void OnInterrupted();
+  // Uploads, in the background, the output of a DDP program that has not succeeded, if it wrote one.
+  void SalvageOutput();
+  // Calls `then` on another thread when the present uploads have ended. It replaces an earlier one.
+  void AfterUploads(std::function<void()> then) { uploads_.Post("released", std::move(then)); }
   // Returns at once, and answers later.
   void Find(const gossipgrad::v1::FindCheckpoint& order);
   // Uploads yield when they slow the steps.
@@ -85,6 +89,7 @@ class WorkerTransfers final : public JobTransfers {
   absl::Status UploadModel(const Delivery& delivery, const MayContinue& may_continue);
   // Returns whether Maintain will try again.
   bool KeepForLater(const Delivery& delivery);
+  void UploadModelLater(const Assignment& job);
   void RetryDeliveries();
   void Warn(const Assignment& job, const absl::Status& why) const;
 

@@ -40,7 +40,8 @@ absl::StatusOr<ScriptLaunch> PrepareScript(const ScriptHost& host, const JobPart
           [log = parts.log, job](absl::string_view stream, const std::string& line) {
             log->Info(line, {{"job", job}, {"stream", std::string(stream)}});
           },
-      .worker_signal = host.worker_signal};
+      .worker_signal = host.worker_signal,
+      .grace = host.grace};
   for (const std::string& name : spec.script.secrets) {
     if (!secrets.contains(name)) {
       return absl::FailedPreconditionError(
@@ -140,7 +141,11 @@ absl::Status RunDdpOn(const ScriptHost& host, const DdpRequest& request) {
   GG_ASSIGN_OR_RETURN(ScriptLaunch launch,
                       PrepareScript(host, request.parts, assign.job_id(), request.spec, secrets,
                                     [&] { return request.orders.stop(); }));
-  const auto start = [&](ScriptWorld world) {
+  const auto start = [&](ScriptWorld world, const ErrorLineSink& errors) {
+    launch.sink = [errors, log = launch.sink](absl::string_view stream, const std::string& line) {
+      if (stream == "stderr") errors(line);
+      log(stream, line);
+    };
     launch.world = std::move(world);
     return ScriptFor(host, launch);
   };
@@ -149,16 +154,17 @@ absl::Status RunDdpOn(const ScriptHost& host, const DdpRequest& request) {
     ddp.names_interface |=
         host.environment.contains(name) || request.spec.script.env.contains(name);
   ddp.has_own_group = host.attached != nullptr;
-  if (const CheckpointSpec& checkpoint = request.spec.checkpoint; checkpoint.upload) {
+  ddp.grace = host.grace;
+  if (host.worker_signal) ddp.worker_signal = host.worker_signal;
+  const CheckpointSpec& checkpoint = request.spec.checkpoint;
+  if (checkpoint.upload) {
     const std::string& directory = request.spec.script.directory;
     if (request.spec.script.archive.empty() &&
         !IsBelowJobDirectory(
             std::filesystem::path(checkpoint.folder).lexically_relative(directory))) {
-      return absl::InvalidArgumentError(
-          absl::StrCat("spec.checkpoint.folder: ", checkpoint.folder,
-                       " is not below the program's directory, ", directory,
-                       "; if all workers share it, remove this field, since the program then finds "
-                       "its checkpoints by itself"));
+      return absl::InvalidArgumentError(absl::StrCat(
+          "spec.checkpoint.folder: ", checkpoint.folder, " is not below the program's directory, ",
+          directory, "; if all workers share it, set spec.checkpoint.upload to false"));
     }
     // Checkpoints are moved into it, so it must be on their file system.
     const std::string scratch =
@@ -167,9 +173,15 @@ absl::Status RunDdpOn(const ScriptHost& host, const DdpRequest& request) {
             : absl::StrCat(request.parts.job_directories, "/", assign.job_id(), "/.gossipgrad");
     ddp.checkpoints = {host.transfers->ClientOfJob(), checkpoint.folder, scratch,
                        checkpoint.resume_job};
-    ddp.warn = [&host](const absl::Status& why) { host.transfers->Warn(why); };
+  } else if (!checkpoint.folder.empty()) {
+    std::error_code ignored;
+    std::filesystem::path path = std::filesystem::weakly_canonical(checkpoint.folder, ignored);
+    ddp.checkpoints.emplace().path = path.has_filename() ? path : path.parent_path();
   }
   if (host.transfers != nullptr) {
+    const bool is_in_checkpoint =
+        checkpoint.upload && (request.spec.model.output + "/").starts_with(checkpoint.folder + "/");
+    if (!is_in_checkpoint) ddp.salvage_output = [&host] { host.transfers->SalvageOutput(); };
     ddp.upload_shard = [&](const GatherTexts& gather) {
       return host.transfers->UploadShard(assign, gather, [&] { return request.orders.stop(); });
     };

@@ -30,6 +30,7 @@ struct ScriptHost {
   std::function<WorkerSignal()> worker_signal = nullptr;  // as in ScriptLaunch
   std::string host = {};                                  // at which other workers reach this one
   WorkerTransfers* transfers = nullptr;                   // for the checkpoints of DDP programs
+  absl::Duration grace = absl::ZeroDuration();            // as in ScriptLaunch
 };
 
 // For a worker that runs no scripts.

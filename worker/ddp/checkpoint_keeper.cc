@@ -2,148 +2,330 @@
 #include "worker/ddp/checkpoint_keeper.h"
 
 #include <algorithm>
+#include <future>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "platform/pause.h"
-#include "worker/elastic/all_gather.h"
+#include "worker/ddp/ddp_reports.h"
 
 namespace gg {
 namespace {
 
 constexpr absl::Duration kLookInterval = absl::Milliseconds(50);
+constexpr absl::Duration kMaxLookInterval = absl::Seconds(2);
 constexpr int kPausePerLook = 100;  // Times what a listing has taken.
+constexpr int kFreshLooks = 3;      // After so many, the other members' bits are fresh too.
 constexpr absl::Duration kUploadRetry = absl::Seconds(20);
-// What a member tells the others.
-constexpr char kSaving[] = "saving";
-constexpr char kChanged[] = "changed";
+constexpr absl::Duration kMemberSilence = absl::Seconds(10);  // Once the job is stopping.
+constexpr absl::Duration kFirstSaveTime = absl::Minutes(30);
 
 }  // namespace
 
 CheckpointKeeper::CheckpointKeeper(const DdpRequest& job, ProgramFiles::Options files,
-                                   std::function<void(const absl::Status&)> warn)
-    : job_(job), warn_(std::move(warn)) {
+                                   bool has_old_members, std::function<bool()> is_out_of_time)
+    : job_(job),
+      is_out_of_time_(std::move(is_out_of_time)),
+      rounds_(here_.group.get(), has_old_members) {
   files.client.may_continue = [this] { return MayContinue(); };
+  files.client.yields = [this, yields = files.client.yields] { return !IsStopping() && yields(); };
   files_.emplace(std::move(files));
 }
 
 CheckpointKeeper::~CheckpointKeeper() {
-  is_ending_ = true;
+  is_abandoned_ = true;
   if (thread_.joinable()) thread_.join();
 }
 
+bool CheckpointKeeper::IsStopping() const {
+  return !job_.orders.stop().ok();
+}
+
 absl::Status CheckpointKeeper::MayContinue() const {
-  return is_ending_ ? absl::CancelledError("the program has ended") : job_.orders.stop();
+  if (is_abandoned_) return absl::CancelledError("the program has ended");
+  return has_started_ ? absl::OkStatus() : job_.orders.stop();
 }
 
-absl::Status CheckpointKeeper::Pause(absl::Duration time) const {
-  for (; time > absl::ZeroDuration() && MayContinue().ok(); time -= kLookInterval)
-    PauseFor(kLookInterval);
-  return MayContinue();
-}
-
-// A member may transfer for any time. Its transfers have deadlines, and its lease ends this wait.
-absl::StatusOr<std::vector<std::string>> CheckpointKeeper::Tell(std::string own) {
-  if (here_.group == nullptr) return std::vector{std::move(own)};
-  here_.group->Expire(Channel::kTrade, ++pass_);
-  return AllGather(*here_.group, RealClock(), pass_, std::move(own), absl::Hours(24),
-                   [this] { return MayContinue(); });
-}
-
-absl::Status CheckpointKeeper::Restore() {
+absl::Status CheckpointKeeper::Restore(int processes) {
+  if (!uploads_) {
+    number_ = ParseCheckpointName(job_.assign.newest_checkpoint()).value_or(CheckpointId()).number;
+    return absl::OkStatus();
+  }
   for (;;) {  // An upload of the last start may end between two members' downloads.
-    GG_ASSIGN_OR_RETURN(const CheckpointId id, files_->Restore());
-    GG_ASSIGN_OR_RETURN(const std::vector<std::string> all, Tell(NameOf(id)));
-    if (std::ranges::count(all, NameOf(id)) < std::ssize(all)) continue;
-    number_ = id.number;
-    if (number_ > 0)
-      job_.parts.log->Info("checkpoint restored",
-                           {{"job", job_.assign.job_id()}, {"name", NameOf(id)}});
+    GG_ASSIGN_OR_RETURN(const ProgramFiles::Restored restored, files_->Restore());
+    const std::string name = NameOf(restored.id);
+    GG_ASSIGN_OR_RETURN(const std::vector<std::string> all,
+                        rounds_.Gather(name, [this] { return MayContinue(); }));
+    if (std::ranges::count(all, name) < std::ssize(all)) continue;
+    number_ = restored.id.number;
+    if (number_ == 0) return absl::OkStatus();
+    const FileTree own = WithoutLogs(here_.rank == 0 ? restored.of_first : restored.of_others);
+    forms_.Learn(own, processes);
+    had_part_ = !own.empty();
+    knows_writers_ = true;
+    others_write_ = !WithoutLogs(restored.of_others).empty();
+    job_.parts.log->Info("checkpoint restored", {{"job", job_.assign.job_id()}, {"name", name}});
     return absl::OkStatus();
   }
 }
 
 absl::Status CheckpointKeeper::Start() {
   GG_ASSIGN_OR_RETURN(restored_, files_->List());
-  stored_ = WithoutLogs(restored_);
+  whole_ = WithoutLogs(restored_);
+  if (!uploads_) forms_.Learn(whole_, 1);
+  if (here_.rank == 0 && number_ > 0) opens_.emplace(files_->parent(), whole_);
+  has_started_ = true;
   thread_ = std::thread([this] { Run(); });
   return absl::OkStatus();
 }
 
-void CheckpointKeeper::Run() {
-  absl::Status status;
-  while (status.ok()) status = LookOnce();
-  // A member leaves when its program ends, and then no more steps follow.
-  Pause(kUploadRetry).IgnoreError();
-  for (const uint64_t steps = steps_; Pause(kUploadRetry).ok();) {
-    if (steps_ > steps) return WarnOnce(status);
-  }
+void CheckpointKeeper::DeclareWhole() {
+  const absl::StatusOr<FileTree> tree = files_->List();
+  MutexLock lock(&mu_);
+  if (tree.ok()) declared_ = Listing{WithoutLogs(*tree), steps_};
 }
 
-absl::Status CheckpointKeeper::LookOnce() {
+std::optional<bool> CheckpointKeeper::WasLoaded() {
+  return opens_.has_value() ? opens_->WasOpened() : std::nullopt;
+}
+
+bool CheckpointKeeper::IsSaving() const {
+  const uint32_t bits = own_bits_ | any_bits_;
+  return looks_since_stop_ < kFreshLooks || (bits & SaveBits::kWriting) != 0 ||
+         (SaveBits::LacksParts(bits) && !HasFailedMember());
+}
+
+void CheckpointKeeper::Finish(ProgramEnd end, bool has_succeeded) {
+  end_ = end;
+  has_succeeded_ = has_succeeded;
+  has_ended_ = true;
+  thread_.join();
+}
+
+void CheckpointKeeper::Look() {
   const absl::Time began = RealClock().Now();
+  const bool has_ended = has_ended_;
+  const bool is_stopping = IsStopping();
+  const bool has_just_ended = has_ended && (own_bits_ & SaveBits::kRunning) != 0;
+  if (began < next_look_ && !is_stopping && !has_just_ended) return;
+
   const uint64_t steps = steps_;
   const absl::StatusOr<FileTree> tree = files_->List();
   if (!tree.ok() && !absl::IsNotFound(tree.status())) WarnOnce(tree.status());
   const FileTree saved = WithoutLogs(tree.value_or(FileTree()));
-  const bool is_new = !stored_.has_value() || (saved != *stored_ && !saved.empty());
+  const FileTree written = WrittenSince(whole_, saved);
   const auto open = std::ranges::find_if(
-      saved, [&](const auto& file) { return is_new && files_->HasWriter(file.first); });
-  const bool is_complete =
-      watch_.Observe(saved, open == saved.end() ? "" : open->first, steps, began) && tree.ok();
+      written, [&](const auto& file) { return files_->HasWriter(file.first); });
+  bool is_complete =
+      watch_.Observe(saved, open == written.end() ? "" : open->first, steps, began) && tree.ok();
   if (!watch_.restless_file().empty()) {
     WarnOnce(absl::FailedPreconditionError(
         watch_.restless_file() +
         " is written all the time: keep it outside spec.checkpoint.folder, or save less often"));
   }
-  const absl::Duration took = RealClock().Now() - began;
-  GG_ASSIGN_OR_RETURN(const std::vector<std::string> all, Tell(!is_complete ? kSaving
-                                                               : is_new     ? kChanged
-                                                                            : ""));
-  if (std::ranges::count(all, kSaving) == 0 && std::ranges::count(all, kChanged) > 0)
-    GG_RETURN_IF_ERROR(Store(*tree));
-  return Pause(std::clamp(kPausePerLook * took, kLookInterval, absl::Seconds(2)));
-}
-
-absl::Status CheckpointKeeper::Store(const FileTree& tree) {
-  const absl::StatusOr<ArtifactReader> copy = files_->Pack(here_.rank, tree, restored_);
-  const absl::StatusOr<FileTree> after = files_->List();
-  const bool is_unchanged = after.ok() && WithoutLogs(*after) == WithoutLogs(tree);
-  GG_ASSIGN_OR_RETURN(const std::vector<std::string> all,
-                      Tell(is_unchanged && copy.ok() ? "" : kSaving));
-  absl::Status status = is_unchanged ? copy.status() : absl::OkStatus();
-  if (std::ranges::count(all, kSaving) == 0) {
-    const CheckpointId id{++number_, here_.view.number};
-    status = files_->Upload({id, here_.rank, here_.view.size()}, *copy);
-    stored_.reset();
-    if (status.ok()) {
-      stored_ = WithoutLogs(tree);
-      has_warned_ = false;
-      Report(id, copy->bytes());
-    }
+  // Time that passes after the program's end says nothing about its files.
+  is_settled_ = watch_.is_settled() && (is_settled_ || !has_ended);
+  if (has_ended) {
+    is_complete = is_complete && (own_bits_ & SaveBits::kIncomplete) == 0;
+  } else {
+    has_writer_ = open != written.end();
   }
-  if (status.ok()) return status;
-  WarnOnce(status);
-  return Pause(kUploadRetry);
+  seen_ = {tree.value_or(FileTree()), watch_.saved_step()};
+  if (MutexLock lock(&mu_); declared_.has_value() && declared_->tree == saved && saved != whole_) {
+    is_complete = true;
+    seen_.step = declared_->step;
+  }
+  own_bits_ = BitsOf(saved, has_ended, is_complete);
+  if (is_stopping) ++looks_since_stop_;
+  next_look_ = began + std::min(kPausePerLook * (RealClock().Now() - began), kMaxLookInterval);
 }
 
-void CheckpointKeeper::Report(const CheckpointId& id, uint64_t bytes) const {
-  gossipgrad::v1::WorkerMessage message;
-  gossipgrad::v1::Checkpointed& report = *message.mutable_checkpointed();
-  report.set_job_id(job_.assign.job_id());
-  report.set_view(id.view);
-  report.set_name(NameOf(id));
-  report.set_step(steps_);
-  report.set_bytes(bytes);
-  report.set_workers(static_cast<uint32_t>(here_.view.size()));
-  job_.parts.send(std::move(message));
+uint32_t CheckpointKeeper::BitsOf(const FileTree& saved, bool has_ended, bool is_complete) {
+  const SaveForm form = forms_.Classify(whole_, saved, is_settled_);
+  const bool is_changed = owes_upload_ || (form != SaveForm::kNone && !saved.empty());
+  const bool is_unfinished =
+      has_writer_ || form == SaveForm::kPartial || (form == SaveForm::kNew && !is_settled_);
+  const bool awaits_retry = RealClock().Now() < next_upload_;
+  uint32_t bits = 0;
+  const auto set = [&bits](uint32_t bit, bool holds) { bits |= holds ? bit : 0; };
+  set(SaveBits::kIncomplete,
+      (!is_complete && !(has_ended && form == SaveForm::kNone)) || awaits_retry);
+  set(SaveBits::kChanged, is_changed);
+  set(SaveBits::kChangedElsewhere, is_changed && here_.rank > 0);
+  set(SaveBits::kWriting, !has_ended && !is_complete && is_unfinished);
+  set(SaveBits::kUsual, !is_complete && (form == SaveForm::kUsual || form == SaveForm::kPartial));
+  set(SaveBits::kSkipped, had_part_ && form == SaveForm::kNone);
+  set(SaveBits::kRunning, !has_ended);
+  set(SaveBits::kUnsuccessful, has_ended && (!has_succeeded_ || IsStopping()));
+  set(SaveBits::kDoubtful,
+      has_ended && !is_complete && IsDoubtful(form, end_, is_settled_, has_writer_));
+  return bits;
+}
+
+absl::StatusOr<uint32_t> CheckpointKeeper::Tell(uint32_t bits) {
+  const absl::Time began = RealClock().Now();
+  const auto may_continue = [&]() -> absl::Status {
+    Look();
+    if (IsStopping() && RealClock().Now() - began > kMemberSilence)
+      return absl::DeadlineExceededError("another worker is silent");
+    return MayContinue();
+  };
+  GG_RETURN_IF_ERROR(MayContinue());
+  if (has_ended_ && (rounds_.has_old_members() || (is_out_of_time_() && gave_last_word_)))
+    return absl::AbortedError("the other workers cannot confirm the last save");
+  GG_ASSIGN_OR_RETURN(const uint32_t any, rounds_.Combine(bits, may_continue));
+  gave_last_word_ = (bits & SaveBits::kRunning) == 0 && (any & SaveBits::kRunning) != 0;
+  any_bits_ = any;
+  others_write_ |= (any & SaveBits::kChangedElsewhere) != 0;
+  knows_writers_ |= (bits & SaveBits::kChanged) != 0 && is_settled_;
+  may_warn_of_no_save_ &= (any & SaveBits::kChanged) == 0;
+  return any;
+}
+
+absl::Status CheckpointKeeper::InBackground(const std::function<void()>& task) {
+  const std::future<void> done = std::async(std::launch::async, task);
+  absl::Status status;
+  for (;;) {
+    const bool is_busy =
+        done.wait_for(absl::ToChronoMilliseconds(kLookInterval)) != std::future_status::ready;
+    Look();
+    uint32_t any = own_bits_ | (is_busy ? uint32_t{SaveBits::kBusy} : 0);
+    if (status.ok() && !rounds_.has_old_members()) {
+      const absl::StatusOr<uint32_t> told = Tell(any);
+      status = told.status();
+      any = told.value_or(any);
+    }
+    // A job that has succeeded needs no checkpoint.
+    if ((any & (SaveBits::kRunning | SaveBits::kUnsuccessful)) == 0) is_abandoned_ = true;
+    if ((any & SaveBits::kBusy) == 0) return status;
+    if (!is_busy) PauseFor(kLookInterval);
+  }
+}
+
+void CheckpointKeeper::Run() {
+  if (const absl::Status status = RunWithOthers(); !status.ok()) RunAlone(status);
+}
+
+absl::Status CheckpointKeeper::RunWithOthers() {
+  const absl::Time began = RealClock().Now();
+  for (;; PauseFor(kLookInterval)) {
+    Look();
+    const Listing listing = seen_;
+    GG_ASSIGN_OR_RETURN(const uint32_t any, Tell(own_bits_));
+    const auto has = [any](uint32_t bit) { return (any & bit) != 0; };
+    if (has(SaveBits::kRunning)) {
+      const bool is_whole = !has(SaveBits::kIncomplete) && !has(SaveBits::kUnsuccessful);
+      if (has(SaveBits::kChanged) && is_whole) GG_RETURN_IF_ERROR(Store(listing));
+      if (listing.tree.empty() && RealClock().Now() - began > kFirstSaveTime) WarnIfNeverSaved();
+      continue;
+    }
+    WarnIfNeverSaved();
+    if (!has(SaveBits::kUnsuccessful) || !has(SaveBits::kChanged)) return absl::OkStatus();
+    StoreLast(
+        {{}, here_.rank, here_.view.size(), has(SaveBits::kDoubtful) || SaveBits::LacksParts(any)});
+    return absl::OkStatus();
+  }
+}
+
+void CheckpointKeeper::RunAlone(const absl::Status& why) {
+  any_bits_ = 0;
+  const absl::Time began = RealClock().Now();
+  for (uint64_t steps = steps_; (own_bits_ & SaveBits::kRunning) != 0; PauseFor(kLookInterval)) {
+    if (is_abandoned_) return;
+    Look();
+    // Steps show that the member is not lost, so no restart will follow.
+    const bool has_stepped = std::exchange(steps, steps_) < steps_;
+    if (has_stepped && !IsStopping() && RealClock().Now() - began > kUploadRetry) WarnOnce(why);
+  }
+  const uint32_t own = own_bits_;
+  if ((own & SaveBits::kUnsuccessful) == 0 || (own & SaveBits::kChanged) == 0) return;
+  // On a shared disk, every machine sees all files.
+  const bool has_all = !uploads_ || (here_.rank == 0 && knows_writers_ && !others_write_);
+  StoreLast({{},
+             here_.rank,
+             has_all ? 1 : here_.view.size(),
+             !has_all || (own & SaveBits::kDoubtful) != 0});
+}
+
+absl::Status CheckpointKeeper::Store(const Listing& listing) {
+  const FileTree saved = WithoutLogs(listing.tree);
+  absl::StatusOr<ArtifactReader> copy;
+  bool is_unchanged = false;
+  GG_RETURN_IF_ERROR(InBackground([&] {
+    copy = Pack(listing.tree);
+    const absl::StatusOr<FileTree> after = files_->List();
+    is_unchanged = after.ok() && WithoutLogs(*after) == saved;
+  }));
+  const uint32_t bits = own_bits_ & ~SaveBits::kIncomplete;
+  GG_ASSIGN_OR_RETURN(const uint32_t any,
+                      Tell(is_unchanged && copy.ok() ? bits : bits | SaveBits::kIncomplete));
+  absl::Status status = is_unchanged ? copy.status() : absl::OkStatus();
+  absl::Status rounds;
+  if ((any & SaveBits::kIncomplete) == 0) {
+    const FileTree written = WrittenSince(std::exchange(whole_, saved), saved);
+    forms_.Learn(written);
+    had_part_ = !written.empty();
+    const CheckpointPart part{{++number_, here_.view.number}, here_.rank, here_.view.size()};
+    rounds = InBackground([&] { status = Deliver(part, listing.step, copy); });
+    // A member that was lost meanwhile may not have delivered its part.
+    owes_upload_ = !status.ok() || (!rounds.ok() && here_.rank == 0 && !others_write_);
+    if (status.ok()) has_warned_ = false;
+  }
+  if (!status.ok()) {
+    WarnOnce(status);
+    next_upload_ = RealClock().Now() + kUploadRetry;
+  }
+  next_look_ = absl::InfinitePast();
+  Look();
+  return rounds;
+}
+
+void CheckpointKeeper::StoreLast(CheckpointPart part) {
+  if (part.is_unconfirmed && !uploads_) return;
+  part.id = {++number_, here_.view.number};
+  has_warned_ = false;
+  if (const absl::Status status = Deliver(part, seen_.step, Pack(seen_.tree)); !status.ok())
+    return WarnOnce(status);
+  if (!part.is_unconfirmed || !HasUnsavedFiles()) return;
+  ReportIncident(
+      job_, IncidentKind::kUnconfirmed,
+      absl::StrCat("the program's last save may be incomplete, so no restart takes it: `ggctl "
+                   "checkpoint pull ",
+                   job_.spec.name, " --unconfirmed` gets it, until the job has a newer one"));
+}
+
+absl::StatusOr<ArtifactReader> CheckpointKeeper::Pack(const FileTree& tree) const {
+  return uploads_ ? files_->Pack(here_.rank, tree, restored_) : ArtifactReader();
+}
+
+absl::Status CheckpointKeeper::Deliver(const CheckpointPart& part, uint64_t step,
+                                       const absl::StatusOr<ArtifactReader>& copy) const {
+  GG_RETURN_IF_ERROR(copy.status());
+  if (uploads_) GG_RETURN_IF_ERROR(files_->Upload(part, *copy));
+  if (!part.is_unconfirmed) ReportSave(job_, part.id, step, copy->bytes(), part.size);
+  return absl::OkStatus();
 }
 
 void CheckpointKeeper::WarnOnce(const absl::Status& why) {
-  if (MayContinue().ok() && !std::exchange(has_warned_, true))
-    warn_(
-        Annotate(why, "the program's checkpoint is not uploaded, so a restart would not have it"));
+  const bool is_unwanted =
+      IsStopping() && absl::IsPermissionDenied(why);  // The job is cancelled, or has moved on.
+  if (!uploads_ || is_abandoned_ || is_unwanted || std::exchange(has_warned_, true)) return;
+  ReportIncident(
+      job_, IncidentKind::kUpload,
+      absl::StrCat("the program's checkpoint is not uploaded, so a restart would not have it: ",
+                   why.message()));
+}
+
+void CheckpointKeeper::WarnIfNeverSaved() {
+  const bool has_run = steps_ > 0 || has_succeeded_;
+  if (here_.rank > 0 || number_ > 0 || !has_run || !std::exchange(may_warn_of_no_save_, false))
+    return;
+  ReportIncident(
+      job_, IncidentKind::kNeverSaved,
+      absl::StrCat("the program has saved nothing in ", job_.assign.spec().checkpoint().folder(),
+                   " in ", steps_.load(),
+                   " steps: check that spec.checkpoint.folder names the place where it saves"));
 }
 
 }  // namespace gg

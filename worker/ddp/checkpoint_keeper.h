@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Keeps the checkpoints of an unchanged DDP program at the coordinator. The members copy their files
-// only when those of all machines are complete at one moment, so a checkpoint never mixes two saves.
-// Thread-safety: for the job thread. It uploads on a thread of its own, and uses Channel::kTrade from
-// pass 1 on.
+// Keeps the checkpoints of an unchanged DDP program at the coordinator, up to the save that it writes
+// while it ends (docs/protocols.md#checkpoints-of-ddp-programs). The members copy their files only when
+// those of all machines are complete at one moment, so a checkpoint never mixes two saves. Without
+// spec.checkpoint.upload, they only report each save.
+// Thread-safety: for the job thread. It watches and uploads on threads of its own.
 #ifndef GOSSIPGRAD_WORKER_DDP_CHECKPOINT_KEEPER_H_
 #define GOSSIPGRAD_WORKER_DDP_CHECKPOINT_KEEPER_H_
 
@@ -13,7 +14,11 @@
 #include <string>
 #include <thread>
 
+#include "core/sync.h"
+#include "worker/ddp/last_save.h"
+#include "worker/ddp/open_watch.h"
 #include "worker/ddp/program_files.h"
+#include "worker/ddp/save_rounds.h"
 #include "worker/ddp/save_watch.h"
 #include "worker/job/job_membership.h"
 
@@ -21,42 +26,101 @@ namespace gg {
 
 class CheckpointKeeper {
  public:
-  // `warn` makes an event of the job, from any thread. The job has entered its view, and outlives this.
-  CheckpointKeeper(const DdpRequest& job, ProgramFiles::Options files,
-                   std::function<void(const absl::Status&)> warn);
+  // The job has entered its view, and outlives this. `is_out_of_time` is thread-safe, and says that a
+  // worker which is exiting can wait no longer for the other members.
+  CheckpointKeeper(const DdpRequest& job, ProgramFiles::Options files, bool has_old_members,
+                   std::function<bool()> is_out_of_time);
   // Abandons an upload.
   ~CheckpointKeeper();
 
   // Gives all machines the same checkpoint. Every member must call it, before any program starts.
-  absl::Status Restore();
+  absl::Status Restore(int processes);
   // Call it just before the program starts.
   absl::Status Start();
-  void CountStep() { ++steps_; }
+  void SetSteps(uint64_t steps) { steps_ = steps; }
+  // The program says that its files are a whole save of the present step.
+  void DeclareWhole();
+  // Returns whether the program has opened a file that was there at its start, if that is known.
+  std::optional<bool> WasLoaded();
+
+  // Returns whether a signal now could tear a save on any machine. The job has been stopped.
+  bool IsSaving() const;
+  bool IsWritingHere() const { return (own_bits_ & SaveBits::kWriting) != 0; }
+  bool HasUnsavedFiles() const { return (own_bits_ & SaveBits::kChanged) != 0; }
+  bool HasFailedMember() const { return (any_bits_ & SaveBits::kUnsuccessful) != 0; }
+  // Every member must call it when its program has ended. It waits for the others, and uploads the
+  // last save unless all have succeeded.
+  void Finish(ProgramEnd end, bool has_succeeded);
 
  private:
+  // What this machine's files were at one moment.
+  struct Listing {
+    FileTree tree;
+    uint64_t step = 0;  // After which they were written.
+  };
+
+  bool IsStopping() const;
   absl::Status MayContinue() const;
-  absl::Status Pause(absl::Duration time) const;
-  // Returns the word of each member.
-  absl::StatusOr<std::vector<std::string>> Tell(std::string own);
+
+  void Look();
+  uint32_t BitsOf(const FileTree& saved, bool has_ended, bool is_complete);
+  absl::StatusOr<uint32_t> Tell(uint32_t bits);
+  // Runs `task` on another thread, and keeps the rounds going until all members have ended theirs.
+  absl::Status InBackground(const std::function<void()>& task);
+
   void Run();
-  absl::Status LookOnce();
-  absl::Status Store(const FileTree& tree);
-  void Report(const CheckpointId& id, uint64_t bytes) const;
+  absl::Status RunWithOthers();
+  void RunAlone(const absl::Status& why);
+  absl::Status Store(const Listing& listing);
+  void StoreLast(CheckpointPart part);
+  absl::StatusOr<ArtifactReader> Pack(const FileTree& tree) const;
+  absl::Status Deliver(const CheckpointPart& part, uint64_t step,
+                       const absl::StatusOr<ArtifactReader>& copy) const;
   void WarnOnce(const absl::Status& why);
+  void WarnIfNeverSaved();
 
   const DdpRequest& job_;
   const JobView& here_ = job_.membership.here();
-  const std::function<void(const absl::Status&)> warn_;
+  const bool uploads_ = job_.spec.checkpoint.upload;
+  const std::function<bool()> is_out_of_time_;
   std::optional<ProgramFiles> files_;
+  std::optional<OpenWatch> opens_;
+
+  // The job thread sets these.
   std::atomic<uint64_t> steps_ = 0;
-  std::atomic<bool> is_ending_ = false;
+  std::atomic<bool> has_started_ = false;
+  std::atomic<ProgramEnd> end_ = ProgramEnd::kKilled;
+  std::atomic<bool> has_succeeded_ = false;
+  std::atomic<bool> has_ended_ = false;  // After the two above.
+  std::atomic<bool> is_abandoned_ = false;
+  Mutex mu_;
+  std::optional<Listing> declared_ ABSL_GUARDED_BY(mu_);  // Without logs.
+
+  // The thread sets these.
+  std::atomic<uint32_t> own_bits_ = SaveBits::kRunning;  // Of the last look.
+  std::atomic<uint32_t> any_bits_ = 0;                   // Of the last round.
+  std::atomic<int> looks_since_stop_ = 0;
+
   // These belong to the thread once it runs.
+  SaveRounds rounds_;
   SaveWatch watch_;
+  SaveForms forms_;
+  Listing seen_;
   FileTree restored_;
-  std::optional<FileTree> stored_;  // Without logs. None: the last upload has failed.
-  uint64_t number_ = 0;             // Of the last checkpoint.
-  uint64_t pass_ = 0;
+  FileTree whole_;       // The last whole save, without logs.
+  uint64_t number_ = 0;  // Of the last checkpoint.
+  absl::Time next_look_ = absl::InfinitePast();
+  absl::Time next_upload_ = absl::InfinitePast();
+  bool has_writer_ = false;      // At the last look while the program ran.
+  bool is_settled_ = false;      // Likewise, and nothing has changed since.
+  bool owes_upload_ = false;     // That of `whole_` has failed.
+  bool had_part_ = false;        // This machine wrote in the last whole save.
+  bool knows_writers_ = false;   // A save has shown which machines write.
+  bool others_write_ = false;    // Machines other than that of rank 0 do.
+  bool gave_last_word_ = false;  // The others know that the program has ended here, and still run.
+  bool may_warn_of_no_save_ = true;
   bool has_warned_ = false;  // Since the last upload.
+
   std::thread thread_;
 };
 

@@ -10,10 +10,14 @@
 #include "core/status.h"
 #include "proto/codec/view_codec.h"
 #include "worker/ddp/checkpoint_keeper.h"
+#include "worker/ddp/ddp_reports.h"
 #include "worker/ddp/port_check.h"
 #include "worker/ddp/process_group.h"
+#include "worker/ddp/program_stop.h"
 #include "worker/ddp/relay.h"
+#include "worker/ddp/stall_watch.h"
 #include "worker/elastic/all_gather.h"
+#include "worker/job/job_runner.h"
 #include "worker/script/protocol/declaration.h"
 #include "worker/script/protocol/session.h"
 #include "worker/train/progress_meter.h"
@@ -23,6 +27,14 @@ namespace gg {
 namespace {
 
 constexpr absl::Duration kDdpLinger = absl::Seconds(15);  // the others may still be reading
+// Some loaders take an optimizer step before they read the checkpoint.
+constexpr uint64_t kStepsUntilLoaded = 2;
+
+std::optional<bool> FlagIn(const nlohmann::json& keys, const char* key) {
+  const auto found = keys.find(key);
+  return found != keys.end() && found->is_boolean() ? std::optional(found->get<bool>())
+                                                    : std::nullopt;
+}
 
 // Returns 0 unless the key holds a whole number that is not negative.
 uint64_t CountIn(const nlohmann::json& keys, const char* key) {
@@ -41,19 +53,12 @@ class DdpRun {
 
   absl::Status Run(const DdpHost& host) {
     GG_RETURN_IF_ERROR(Start(host));
-    const absl::Status served = Serve();
-    keeper_.reset();
-    if (!served.ok() && !script_->exited_cleanly()) {
-      // The loss of another member also makes the program fail.
-      const bool may_restart = steps_ > 0 || !job_.assign.first_start();
-      return may_restart && absl::IsFailedPrecondition(served)
-                 ? WithCause(absl::UnknownError(served.message()), ErrorCause::kScript)
-                 : served;
-    }
+    GG_RETURN_IF_ERROR(EndProgram(host, Serve()));
     phases_.Stop();
     TrainingResult result;
     result.steps = result.samples = steps_;
     result.parameter_count = parameters_;
+    result.logged = logged_;
     FillSums(phases_, totals_, {}, result);
     if (host.upload_shard && here().group != nullptr)
       GG_RETURN_IF_ERROR(host.upload_shard(std::bind_front(&DdpRun::GatherAtEnd, this)));
@@ -68,6 +73,47 @@ class DdpRun {
  private:
   JobView& here() { return job_.membership.here(); }
 
+  // Every wait for the program polls this. It fails when the program's time is over.
+  absl::Status Supervise() {
+    if (job_.orders.stop().ok()) {
+      if (const absl::Status stalled = stall_->Check(*process_); !stalled.ok()) Fail(stalled);
+    }
+    const absl::Status stopped = job_.orders.stop();
+    return stopped.ok() || stop_->Continue(saves_on_notice_) ? absl::OkStatus() : stopped;
+  }
+
+  // Tells the coordinator at once, so that it stops the other members while this one winds down.
+  void Fail(const absl::Status& why) {
+    has_failed_ = true;
+    ReportFailure(parts_, job_.assign.job_id(), here().view.number, why);
+    gossipgrad::v1::Stop stop;
+    stop.set_job_id(job_.assign.job_id());
+    stop.set_reason(std::string(why.message()));
+    job_.orders.Stop(stop);
+  }
+
+  // Returns an error unless the program has succeeded. What it has saved is delivered by then.
+  absl::Status EndProgram(const DdpHost& host, const absl::Status& served) {
+    logged_ = script_->logged().newest();
+    // The program may have had the worker's signal too, so its exit status says nothing.
+    if (host.worker_signal().number != 0) job_.orders.WaitForRelease(host.grace);
+    if (!served.ok() && !script_->exited_cleanly() && job_.orders.stop().ok()) {
+      const bool may_restart =
+          HasCause(served, ErrorCause::kScript) && (steps_ > 0 || !job_.assign.first_start());
+      Fail(may_restart ? WithCause(absl::UnknownError(served.message()), ErrorCause::kScript)
+                       : served);
+    }
+    const ProgramEnd end = stop_->End();
+    const bool has_succeeded = job_.orders.stop().ok();
+    if (!has_succeeded) script_.reset();  // This kills what is left of it.
+    if (keeper_.has_value()) keeper_->Finish(end, has_succeeded);
+    const absl::Status stopped = job_.orders.stop();
+    const bool may_be_last_start = has_failed_ || job_.orders.keeps_state();
+    if (!stopped.ok() && may_be_last_start && here().rank == 0 && host.salvage_output)
+      host.salvage_output();
+    return stopped;
+  }
+
   // Another member's program may run for long yet. That member's lease ends this wait.
   absl::StatusOr<std::vector<std::string>> GatherAtEnd(std::string own) {
     constexpr uint64_t kLastPass = uint64_t{1} << 31;  // Beyond those of the CheckpointKeeper.
@@ -80,26 +126,35 @@ class DdpRun {
     const absl::Duration timeout = job_.membership.start_timeout();
     GG_ASSIGN_OR_RETURN(View view, FromProto(job_.assign.view()));
     GG_RETURN_IF_ERROR(Enter(std::move(view), job_.assign.rank()));
-    if (host.checkpoints.has_value()) keeper_.emplace(job_, *host.checkpoints, host.warn);
     GG_ASSIGN_OR_RETURN(AgreedWorld agreed,
                         AgreeOnWorld(here(), host.host, host.processes, timeout, may_continue));
     ScriptWorld& world = agreed.world;
+    ranks_ = agreed.ranks;
+    if (host.checkpoints.has_value() && (agreed.keeps_last_save || job_.spec.checkpoint.upload))
+      keeper_.emplace(job_, *host.checkpoints, !agreed.keeps_last_save,
+                      [&host] { return IsTimeToDeliver(host); });
     if (here().group != nullptr && agreed.checks_ports && !host.has_own_group)
       GG_RETURN_IF_ERROR(CheckPorts(host));
     if (here().group != nullptr) relay_.emplace(*here().group, *parts_.clock);
     if (keeper_.has_value())
-      GG_RETURN_IF_ERROR(Annotate(keeper_->Restore(), "restoring the program's checkpoint"));
+      GG_RETURN_IF_ERROR(
+          Annotate(keeper_->Restore(host.processes), "restoring the program's checkpoint"));
     ReportPrepared();
     GG_RETURN_IF_ERROR(job_.orders.WaitForBegin(timeout));
     world.variables["TORCHELASTIC_RUN_ID"] = job_.assign.job_id();
     world.variables["TORCHELASTIC_RESTART_COUNT"] = absl::StrCat(job_.assign.restarts());
     world.variables["TORCHELASTIC_MAX_RESTARTS"] = absl::StrCat(job_.spec.checkpoint.restarts);
     if (keeper_.has_value()) GG_RETURN_IF_ERROR(keeper_->Start());
-    GG_ASSIGN_OR_RETURN(std::unique_ptr<ScriptProcess> process, host.start(std::move(world)));
+    const ErrorLineSink errors = std::bind_front(&StallWatch::OnErrorLine, &stall_.emplace(job_));
+    GG_ASSIGN_OR_RETURN(std::unique_ptr<ScriptProcess> process,
+                        host.start(std::move(world), errors));
+    process_ = process.get();
+    stop_.emplace(host, *process, keeper_.has_value() ? &*keeper_ : nullptr);
     script_.emplace(std::move(process),
                     ScriptSession::Options{absl::InfiniteDuration(), absl::InfiniteDuration(),
-                                           may_continue, /*may_exit=*/true},
+                                           [this] { return Supervise(); }, /*may_exit=*/true},
                     *parts_.metrics);
+    meter_->Show(&script_->logged().newest());
     return absl::OkStatus();
   }
 
@@ -112,27 +167,22 @@ class DdpRun {
     // Other jobs still try: their program may need no such ports, or they have progress to lose.
     if (job_.spec.workers.dedicated && job_.assign.first_start())
       return absl::UnavailableError(finding);
-    parts_.log->Warning(finding, {{"job", job_.assign.job_id()}});
-    gossipgrad::v1::WorkerMessage message;
-    gossipgrad::v1::Incident& incident = *message.mutable_incident();
-    incident.set_job_id(job_.assign.job_id());
-    incident.set_view(here().view.number);
-    incident.set_reason(std::string(IncidentOf(IncidentKind::kRanks).reason));
-    incident.set_detail(finding);
-    parts_.send(std::move(message));
+    ReportIncident(job_, IncidentKind::kRanks, finding);
     return absl::OkStatus();
   }
 
   absl::Status Serve() {
-    GG_RETURN_IF_ERROR(
-        script_->Greet({{"ddp", true}, {"traits", job_.spec.script.mismatch != "ignore"}}));
+    GG_RETURN_IF_ERROR(script_->Greet(
+        {{"ddp", true}, {"reports", true}, {"traits", job_.spec.script.mismatch != "ignore"}}));
     for (;;) {
       GG_ASSIGN_OR_RETURN(ScriptFrame request, script_->NextFrame());
+      for (const std::string& warning : script_->TakeWarnings())
+        ReportIncident(job_, IncidentKind::kScript, warning);
       if (request.op == "finish") return absl::OkStatus();
       if (const absl::StatusOr<int> descriptor = Handle(request); descriptor.ok()) {
         GG_RETURN_IF_ERROR(script_->Answer({"ok", {{"rank", here().rank}}}, *descriptor));
       } else {
-        GG_RETURN_IF_ERROR(job_.orders.stop());
+        GG_RETURN_IF_ERROR(Supervise());
         GG_RETURN_IF_ERROR(script_->Answer(AloneAnswer(descriptor.status().message())));
       }
     }
@@ -142,6 +192,10 @@ class DdpRun {
   absl::StatusOr<int> Handle(const ScriptFrame& request) {
     if (request.op == "next") {
       CountStep(request.keys);
+    } else if (request.op == "start") {
+      OnStart(request.keys);
+    } else if (request.op == "saved") {
+      OnSaved(request.keys);
     } else if (request.op == "describe") {
       description_ = ParseDescription(request.keys);
       ReportPrepared();
@@ -158,7 +212,12 @@ class DdpRun {
   }
 
   absl::Status Relay(uint64_t bytes, absl::Duration timeout) {
-    GG_RETURN_IF_ERROR(relay_->AllToAll(bytes, timeout, [this] { return job_.orders.stop(); }));
+    const auto may_continue = [this] {
+      const bool is_in_vain = keeper_.has_value() && keeper_->HasFailedMember();
+      return is_in_vain ? absl::UnavailableError("another machine's program has ended")
+                        : Supervise();
+    };
+    GG_RETURN_IF_ERROR(relay_->AllToAll(bytes, timeout, may_continue));
     for (Rank peer = 0; peer < here().view.size(); ++peer) {
       if (peer == here().rank) continue;
       const absl::string_view path = here().group->WayTo(peer);
@@ -179,16 +238,60 @@ class DdpRun {
     }
   }
 
+  void OnStart(const nlohmann::json& keys) {
+    if (steps_ == 0) {
+      says_loaded_ = FlagIn(keys, "loaded");
+      if (keys.contains("first_step")) first_step_ = CountIn(keys, "first_step");
+    }
+    total_steps_ = CountIn(keys, "total_steps");
+    saves_on_notice_ = FlagIn(keys, "saves_on_notice").value_or(false);
+    ReportPrepared();
+    if (first_step_.has_value()) ReportOrigin();
+  }
+
+  void ReportOrigin() {
+    if (std::exchange(has_reported_origin_, true) || here().rank > 0) return;
+    gossipgrad::v1::WorkerMessage message;
+    gossipgrad::v1::Origin& origin = *message.mutable_origin();
+    origin.set_job_id(job_.assign.job_id());
+    origin.set_view(here().view.number);
+    // The files are the better witness, unless the program names its step.
+    std::optional<bool> loaded = keeper_.has_value() ? keeper_->WasLoaded() : std::nullopt;
+    if (first_step_.has_value() || !loaded.has_value()) loaded = says_loaded_;
+    if (loaded.has_value()) origin.set_loaded(*loaded);
+    if (first_step_.has_value()) origin.set_step(*first_step_);
+    parts_.send(std::move(message));
+  }
+
+  // Counts `more` steps, unless the program names its step.
+  void AdvanceSteps(const nlohmann::json& keys, uint64_t more) {
+    const uint64_t named = CountIn(keys, "step");
+    const uint64_t first = first_step_.value_or(0);
+    steps_ = named > first ? std::max(steps_, named - first) : steps_ + more;
+    if (keeper_.has_value()) keeper_->SetSteps(steps_);
+    stall_->OnStep(steps_);
+  }
+
+  void OnSaved(const nlohmann::json& keys) {
+    AdvanceSteps(keys, 0);
+    if (keeper_.has_value()) return keeper_->DeclareWhole();
+    ReportSave(job_, {CountIn(keys, "step"), here().view.number}, steps_, 0, here().view.size());
+  }
+
   void CountStep(const nlohmann::json& keys) {
-    if (const uint64_t parameters = CountIn(keys, "parameters"); parameters > parameters_) {
+    const uint64_t parameters = std::max(parameters_, CountIn(keys, "parameters"));
+    const uint64_t bits = CountIn(keys, "bits");
+    if (parameters != parameters_ || bits != bits_) {
       parameters_ = parameters;
+      bits_ = bits;
       ReportPrepared();
     }
     if (const uint64_t messages = CountIn(keys, "messages"); messages > 0)
       CountMessages("torch", messages, CountIn(keys, "bytes"));
     if (totals_.messages_sent > std::exchange(counted_messages_, totals_.messages_sent))
       ++totals_.exchanges_done;
-    if (steps_ == 0) phases_.Start();
+    const bool is_first = !std::exchange(has_stepped_, true);
+    if (is_first) phases_.Start();
     phases_.Enter(Phase::kForward);
     const absl::Duration wall = phases_.wall();
     const absl::Duration took = wall - std::exchange(counted_wall_, wall);
@@ -196,8 +299,9 @@ class DdpRun {
     phases_.Move(Phase::kForward, Phase::kCommWait, waited);
     step_metrics_.Count(1, std::nullopt, took);
     parts_.metrics->Set(GaugeId::kLearningRate, script_->learning_rate());
-    if (keeper_.has_value()) keeper_->CountStep();
-    if (++steps_ == 1) return;  // Its start is not known.
+    AdvanceSteps(keys, 1);
+    if (steps_ >= kStepsUntilLoaded) ReportOrigin();
+    if (is_first) return;  // Its start is not known.
     meter_->AfterStep(steps_, 0, 0, script_->learning_rate(), totals_, /*partner_distance=*/-1,
                       phases_);
   }
@@ -218,6 +322,10 @@ class DdpRun {
     prepared.set_job_id(job_.assign.job_id());
     prepared.set_view(here().view.number);
     prepared.set_parameter_count(parameters_);
+    prepared.set_total_steps(total_steps_);
+    prepared.set_ranks(ranks_);
+    prepared.set_saves_on_notice(saves_on_notice_);
+    prepared.set_bits(static_cast<uint32_t>(bits_));
     prepared.mutable_traits()->insert(description_.traits.begin(), description_.traits.end());
     prepared.set_device(description_.device);
     prepared.set_transport(here().reporter->TransportText());
@@ -226,10 +334,25 @@ class DdpRun {
 
   const DdpRequest& job_;
   const JobParts& parts_ = job_.parts;
-  std::optional<ScriptSession> script_;
   std::optional<DdpRelay> relay_;  // None in a job of one worker.
   std::optional<CheckpointKeeper> keeper_;
+  std::optional<StallWatch> stall_;
+  std::optional<ProgramStop> stop_;
+  std::optional<ScriptSession> script_;     // It uses the three above.
+  const ScriptProcess* process_ = nullptr;  // That of script_.
+  int ranks_ = 0;
+  bool has_failed_ = false;
+  bool has_stepped_ = false;
+  bool has_reported_origin_ = false;
+
+  // What the program has said of itself.
   ScriptDescription description_;
+  std::optional<bool> says_loaded_;
+  std::optional<uint64_t> first_step_;
+  uint64_t total_steps_ = 0;
+  uint64_t bits_ = 0;
+  bool saves_on_notice_ = false;
+  NamedNumbers logged_;  // At its end.
 
   uint64_t counted_messages_ = 0;  // At the end of the last step.
   uint64_t steps_ = 0, parameters_ = 0;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // One job with spec.script.ddp on this worker: it starts the program in a process group that spans
-// the members, and serves it until it ends. The deadlines on the program are torch's own.
+// the members, and serves it until it ends.
 // Thread-safety: for the job thread.
 #ifndef GOSSIPGRAD_WORKER_DDP_DDP_RUN_H_
 #define GOSSIPGRAD_WORKER_DDP_DDP_RUN_H_
@@ -21,12 +21,19 @@ namespace gg {
 // Gives each member the text of all, by rank.
 using GatherTexts = std::function<absl::StatusOr<std::vector<std::string>>(std::string)>;
 
+// Takes each line of the program's standard error, on another thread.
+using ErrorLineSink = std::function<void(const std::string&)>;
+
 struct DdpHost {
   std::string host;  // at which the other members reach this one
   int processes = 1;
-  std::function<absl::StatusOr<std::unique_ptr<ScriptProcess>>(ScriptWorld)> start;
+  std::function<absl::StatusOr<std::unique_ptr<ScriptProcess>>(ScriptWorld, const ErrorLineSink&)>
+      start;
   std::optional<ProgramFiles::Options> checkpoints = std::nullopt;  // if the job names them
-  std::function<void(const absl::Status&)> warn = nullptr;          // of their uploads
+  absl::Duration grace = absl::ZeroDuration();                      // as in ScriptLaunch
+  std::function<WorkerSignal()> worker_signal = [] { return WorkerSignal(); };  // likewise
+  // If set, rank 0 calls it after a failure, to upload the output that the program has written.
+  std::function<void()> salvage_output = nullptr;
   // If set, every member calls it after its program has ended well.
   std::function<absl::Status(const GatherTexts&)> upload_shard = nullptr;
   bool names_interface = false;  // The user has chosen the network for torch's collectives.

@@ -29,7 +29,9 @@ absl::StatusOr<AgreedWorld> AgreeOnWorld(const JobView& here, const std::string&
                                          absl::FunctionRef<absl::Status()> may_continue) {
   GG_ASSIGN_OR_RETURN(const int port, FreeLoopbackPort());
   // The sign announces the port check. Workers of 0.3.0 skip it, but would refuse a fourth word.
-  std::vector<std::string> all = {absl::StrCat("+", processes, " ", port, " ", host)};
+  // Likewise, the zero announces that the member keeps the program's last save.
+  const int own_processes = processes;
+  std::vector<std::string> all = {absl::StrCat("+0", processes, " ", port, " ", host)};
   if (here.group != nullptr) {
     GG_ASSIGN_OR_RETURN(all,
                         AllGather(*here.group, RealClock(), 0, all.front(), timeout, may_continue));
@@ -47,9 +49,22 @@ absl::StatusOr<AgreedWorld> AgreeOnWorld(const JobView& here, const std::string&
   world.variables["WORLD_SIZE"] = world.variables["ROLE_WORLD_SIZE"] = absl::StrCat(size);
   world.variables["GROUP_RANK"] = absl::StrCat(here.rank);
   world.variables["GROUP_WORLD_SIZE"] = absl::StrCat(all.size());
+  // With these, a launcher in the command spans all workers.
+  Variables& variables = world.variables;
+  variables["PET_NNODES"] = absl::StrCat(all.size());
+  variables["PET_NODE_RANK"] = absl::StrCat(here.rank);
+  variables["NODE_RANK"] = absl::StrCat(here.rank);
+  variables["PET_MASTER_ADDR"] = variables["MASTER_ADDR"];
+  variables["PET_MASTER_PORT"] = variables["MASTER_PORT"];
+  variables["GOSSIPGRAD_WORLD"] =
+      absl::StrCat(all.size(), " ", here.rank, " ", own_processes, " ", size, " ",
+                   variables["MASTER_ADDR"], " ", variables["MASTER_PORT"]);
   world.interface = InterfaceOfHost(host);
-  const auto announces = [](const std::string& words) { return words.starts_with('+'); };
-  return AgreedWorld{std::move(world), std::ranges::all_of(all, announces)};
+  const auto all_announce = [&](const char* mark) {
+    return std::ranges::all_of(all,
+                               [&](const std::string& words) { return words.starts_with(mark); });
+  };
+  return AgreedWorld{std::move(world), all_announce("+"), all_announce("+0"), size};
 }
 
 }  // namespace gg

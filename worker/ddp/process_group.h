@@ -15,7 +15,9 @@ namespace gg {
 
 struct AgreedWorld {
   ScriptWorld world;
-  bool checks_ports = false;  // All members know port_check.h.
+  bool checks_ports = false;     // All members know port_check.h.
+  bool keeps_last_save = false;  // All members know save_rounds.h.
+  int ranks = 0;                 // The processes of all members.
 };
 
 // The others reach this worker at `host`, and it starts `processes`. Errors: those of AllGather, or

@@ -43,7 +43,7 @@ absl::StatusOr<std::vector<Artifact>> ProgramFiles::FindNewest(FileClient& clien
   return NewestWholeParts(earlier);
 }
 
-absl::StatusOr<CheckpointId> ProgramFiles::Restore() const {
+absl::StatusOr<ProgramFiles::Restored> ProgramFiles::Restore() const {
   const fs::path parent = options_.path.parent_path();
   const fs::path first = options_.scratch / "first-checkpoints";
   const fs::path replaced = options_.scratch / "replaced-checkpoints";
@@ -78,9 +78,20 @@ absl::StatusOr<CheckpointId> ProgramFiles::Restore() const {
     if (errno != EXDEV || fs::remove_all(options_.path, error) == 0 || error)
       return FileError("move", options_.path);
   }
-  for (const fs::path& archive : archives)
-    GG_RETURN_IF_ERROR(UnpackArchive(archive, parent, ArchiveKind::kCopy));
-  return parts.empty() ? CheckpointId() : ParsePartName(parts[0].name())->id;
+  Restored restored;
+  if (!parts.empty()) restored.id = ParsePartName(parts[0].name())->id;
+  // The archives are the kept files, those of the other ranks, and those of rank 0.
+  FileTree before;
+  for (size_t i = 0; i < archives.size(); ++i) {
+    GG_RETURN_IF_ERROR(UnpackArchive(archives[i], parent, ArchiveKind::kCopy));
+    if (i > 0 && i + 2 < archives.size()) continue;
+    GG_ASSIGN_OR_RETURN(FileTree after, List());
+    if (i > 0)
+      (i + 1 < archives.size() ? restored.of_others : restored.of_first) =
+          WrittenSince(before, after);
+    before = std::move(after);
+  }
+  return restored;
 }
 
 absl::StatusOr<ArtifactReader> ProgramFiles::Pack(int rank, const FileTree& tree,

@@ -28,9 +28,16 @@ class ProgramFiles {
 
   explicit ProgramFiles(Options options) : options_(std::move(options)) {}
 
-  // Replaces the files by the newest whole checkpoint, and returns its id. Without one, they become
-  // what they were before the program's first start here.
-  absl::StatusOr<CheckpointId> Restore() const;
+  struct Restored {
+    CheckpointId id;
+    FileTree of_first;   // The files that the worker of rank 0 had written.
+    FileTree of_others;  // Those of all other workers.
+  };
+  // Replaces the files by the newest whole checkpoint. Without one, they become what they were
+  // before the program's first start here.
+  absl::StatusOr<Restored> Restore() const;
+  // The listed paths are relative to this directory.
+  std::filesystem::path parent() const { return options_.path.parent_path(); }
 
   absl::StatusOr<FileTree> List() const;
   bool HasWriter(const std::string& listed) const {

@@ -37,11 +37,14 @@ bool SaveWatch::Observe(const FileTree& tree, const std::string& open_file, uint
     }
     tree_ = tree;
     changed_ = now;
+    saved_step_ = steps;
+    is_settled_ = false;
     steps_after_change_.reset();
     return false;
   }
   // It counts from the second look, since the report of the step before a save may come late.
   steps_after_change_ = steps_after_change_.value_or(steps);
+  is_settled_ = steps > *steps_after_change_ || now - changed_ >= kQuietWithoutSteps;
   const bool is_quiet = now - changed_ >= kSaveQuiet || now - saving_since_ >= 2 * kSaveQuiet;
   const bool is_complete =
       steps == 0 ? now - changed_ >= kQuietWithoutSteps : steps > *steps_after_change_ && is_quiet;

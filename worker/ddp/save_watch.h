@@ -24,6 +24,12 @@ class SaveWatch {
   // `open_file` names one that has a writer, if any.
   bool Observe(const FileTree& tree, const std::string& open_file, uint64_t steps, absl::Time now);
 
+  // Returns whether the last listing has outlasted a step or a few seconds. That is weaker evidence
+  // than Observe asks for.
+  bool is_settled() const { return is_settled_; }
+  // Returns the steps that the program had reported when the listing last changed.
+  uint64_t saved_step() const { return saved_step_; }
+
   // Names a file that has kept the listing from being complete for long, or is empty.
   const std::string& restless_file() const { return restless_; }
 
@@ -35,6 +41,8 @@ class SaveWatch {
   absl::Time saving_since_ = absl::InfiniteFuture();
   uint64_t steps_when_complete_ = 0;
   std::string restless_;
+  bool is_settled_ = false;
+  uint64_t saved_step_ = 0;
 };
 
 }  // namespace gg

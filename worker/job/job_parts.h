@@ -85,6 +85,9 @@ struct JobParts {
   std::function<void()> done = nullptr;  // must not block
   // Called after a job has failed or was stopped here. May be empty; must not block.
   std::function<void(const absl::Status& why)> interrupted = nullptr;
+  // Called before a job, and with its first view once nothing of it runs here. Likewise.
+  std::function<void(const gossipgrad::v1::Assign&)> taken = nullptr;
+  std::function<void(uint64_t view)> released = nullptr;
   // For a simulated clock, which knows the job thread alone: is called there with what writes a checkpoint. Null: a thread of its own does.
   std::function<void(absl::FunctionRef<void()> write)> write_at_once = nullptr;
 };

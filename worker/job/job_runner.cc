@@ -12,6 +12,20 @@
 
 namespace gg {
 
+void ReportFailure(const JobParts& parts, const std::string& job_id, uint64_t view,
+                   const absl::Status& why) {
+  parts.log->Error("job failed", {{"job", job_id}, {"reason", StatusText(why)}});
+  gossipgrad::v1::WorkerMessage message;
+  gossipgrad::v1::Failed& failed = *message.mutable_failed();
+  failed.set_job_id(job_id);
+  failed.set_view(view);
+  failed.set_code(static_cast<int>(why.code()));
+  failed.set_worker_fault(absl::IsInternal(why) && !IsDiverged(why));
+  failed.set_script_fault(HasCause(why, ErrorCause::kScript));
+  failed.set_message(ValidUtf8(why.message()));  // may name a file
+  parts.send(std::move(message));
+}
+
 JobRunner::JobRunner(JobParts parts, Thread thread)
     : parts_(std::move(parts)), orders_(*parts_.clock) {
   if (thread == Thread::kOwn) thread_ = std::thread([this] { Serve(); });
@@ -31,7 +45,11 @@ void JobRunner::PairChanged(const PairChange& change) {
 void JobRunner::Serve() {
   int trained = 0;
   while (const std::optional<gossipgrad::v1::Assign> assign = orders_.WaitForJob()) {
-    if (RunJob(*assign) && ++trained == parts_.jobs) {
+    if (parts_.taken) parts_.taken(*assign);
+    const absl::Status end = RunJob(*assign);
+    if (!end.ok() && parts_.interrupted) parts_.interrupted(end);
+    if (parts_.released) parts_.released(assign->view().number());
+    if (end.ok() && ++trained == parts_.jobs) {
       orders_.WaitForCoordinator();  // which wants the result
       if (!orders_.ending()) parts_.done();
     }
@@ -39,7 +57,7 @@ void JobRunner::Serve() {
   }
 }
 
-bool JobRunner::RunJob(const gossipgrad::v1::Assign& assign) {
+absl::Status JobRunner::RunJob(const gossipgrad::v1::Assign& assign) {
   parts_.log->Info("job assigned", {{"job", assign.job_id()},
                                     {"name", assign.spec().name()},
                                     {"rank", absl::StrCat(assign.rank())},
@@ -52,28 +70,18 @@ bool JobRunner::RunJob(const gossipgrad::v1::Assign& assign) {
   } catch (const std::bad_alloc&) {
     end = absl::ResourceExhaustedError("not enough memory for this job's data and model");
   }
-  if (end.ok() && *end == JobRunState::kFinished) return true;
+  if (end.ok() && *end == JobRunState::kFinished) return absl::OkStatus();
   absl::Status status = end.status();
   if (absl::Status stopped = orders_.stop(); !stopped.ok()) {
     if (!orders_.failed_here()) {
       parts_.log->Info("job stopped",
                        {{"job", assign.job_id()}, {"reason", std::string(stopped.message())}});
-      if (parts_.interrupted) parts_.interrupted(stopped);
-      return false;
+      return stopped;
     }
     status = std::move(stopped);
   }
-  parts_.log->Error("job failed", {{"job", assign.job_id()}, {"reason", StatusText(status)}});
-  gossipgrad::v1::WorkerMessage message;
-  message.mutable_failed()->set_job_id(assign.job_id());
-  message.mutable_failed()->set_view(run.view());
-  message.mutable_failed()->set_code(static_cast<int>(status.code()));
-  message.mutable_failed()->set_worker_fault(absl::IsInternal(status) && !IsDiverged(status));
-  message.mutable_failed()->set_script_fault(HasCause(status, ErrorCause::kScript));
-  message.mutable_failed()->set_message(ValidUtf8(status.message()));  // may name a file
-  parts_.send(std::move(message));
-  if (parts_.interrupted) parts_.interrupted(status);
-  return false;
+  ReportFailure(parts_, assign.job_id(), run.view(), status);
+  return status;
 }
 
 }  // namespace gg

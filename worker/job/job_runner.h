@@ -19,6 +19,10 @@
 
 namespace gg {
 
+// Logs that the job has failed here, and tells the coordinator.
+void ReportFailure(const JobParts& parts, const std::string& job_id, uint64_t view,
+                   const absl::Status& why);
+
 class JobRunner {
  public:
   enum class Thread {
@@ -43,8 +47,8 @@ class JobRunner {
   }
 
  private:
-  // Whether it was trained to its end.
-  bool RunJob(const gossipgrad::v1::Assign& assign);
+  // Returns why it was not trained to its end. Its script has ended by then.
+  absl::Status RunJob(const gossipgrad::v1::Assign& assign);
 
   const JobParts parts_;
   JobOrders orders_;

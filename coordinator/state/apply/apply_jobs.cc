@@ -12,7 +12,9 @@
 #include "coordinator/state/apply/apply_parts.h"
 #include "coordinator/state/lifecycle/agreement.h"
 #include "coordinator/state/lifecycle/results.h"
+#include "coordinator/state/policy/restarts.h"
 #include "coordinator/state/recovery/known_checkpoints.h"
+#include "coordinator/state/recovery/program_steps.h"
 #include "coordinator/state/scheduling/reachability.h"
 #include "core/spec/validate.h"
 
@@ -32,6 +34,7 @@ void ForgetLiveFacts(Job* job) {
   job->shared = {};
   job->digest = {};
   job->gathered.reset();
+  job->restart_wish.reset();
 }
 
 // Thousands of workers that report the same must not push all else out of a job's history: after
@@ -61,6 +64,12 @@ void AddOrCountNote(const ClusterOptions& options, JobNote note, Job* job) {
 void TakeWorkersAway(absl::Time now, Job* job, ClusterState* state) {
   if (Trains(job->state) && !job->members.empty())
     job->predecessor = WithDataTraits(TypicalMember(*job));
+  if (Trains(job->state) && job->spec.script.ddp) {
+    for (const JobMember& member : job->members) {
+      job->steps.reached = std::max({job->steps.reached, job->progress.step, member.progress.step});
+      if (member.prepared.has_value()) job->ranks = member.prepared->ranks;
+    }
+  }
   FreeWorkers(*job, state);
   if (job->started != absl::InfinitePast()) {
     job->changed.scheduled = now;
@@ -148,12 +157,14 @@ void JobApplier::operator()(const event::JobAssigned& e) const {
   job->view_size = static_cast<Rank>(e.members.size());
   job->reason = absl::StrCat("preparing on ", CountWorkers(e.members.size()));
   job->begun_epoch = 0;
-  if (job->spec.script.ddp) job->progress.step = 0;  // Its workers count the steps of one start.
+  if (job->spec.script.ddp) BeginProgramStart(job);
+  if (std::ssize(e.members) >= job->spec.workers.max) job->offered.clear();
   job->digest.heard = e.time;
   job->members.reserve(e.members.size());
   for (const WorkerInfo& info : e.members) {
     JobMember member;
     member.worker = info;
+    job->offered.erase(info.worker_id);
     // Of what was trained before it may know nothing.
     member.midway = !job->is_first_start() || !job->spec.checkpoint.resume_from.empty();
     job->members.push_back(std::move(member));
@@ -172,6 +183,7 @@ void JobApplier::operator()(const event::JobAssigned& e) const {
 void JobApplier::operator()(const event::JobPutBack& e) const {
   Job* job = FindToChange(state, e.job_id);
   if (job == nullptr) return;
+  if (e.restarts) CountRestart(e, job);
   TakeWorkersAway(e.time, job, state);
   job->state = JobState::kPending;
   job->reason = kWaits;
@@ -179,8 +191,6 @@ void JobApplier::operator()(const event::JobPutBack& e) const {
   if (job->checkpoints.empty()) GoBack(job->begun_epoch, &job->progress);
   if (e.restarts) {
     job->waits_since = e.time;
-    ++job->restarts;
-    if (!e.evicted) ++job->futile_restarts;
     job->put_back = 0;
     job->saved_by = e.unfit ? "" : e.worker_id;
     if (e.unfit) job->unfit.insert(e.worker_id);
@@ -222,6 +232,7 @@ void JobApplier::operator()(const event::JobAdvanced& e) const {
 void JobApplier::operator()(const event::JobOrigin& e) const {
   Job* job = FindToChange(state, e.job_id);
   if (job == nullptr) return;
+  if (job->spec.script.ddp) return SetProgramOrigin(e, job);
   job->begun_epoch = e.epoch;
   if (!HasTrained(*job)) GoBack(e.epoch, &job->progress);
   if (e.passed_over.empty()) return;
@@ -251,7 +262,7 @@ void JobApplier::operator()(const event::JobCheckpointed& e) const {
     std::erase_if(job->passed_over, [&](const JobCheckpoint& old) {
       return old.name == e.checkpoint.name || IsOutdated(*job, old.name);
     });
-    job->futile_restarts = 0;
+    job->spec.script.ddp ? CountProgramSave(e.checkpoint, job) : CountProgress(job);
     if (IsReached(*job, e.checkpoint)) job->pause->checkpoint = e.checkpoint;
   } else {
     // Earlier ones may become whole when a worker is ahead: by many, out of lock step.
@@ -280,6 +291,13 @@ void JobApplier::operator()(const event::PauseWished& e) const {
           {e.time, !e.wanted, e.wanted ? "Pausing" : "NotPaused",
            e.wanted ? WithReason("the job pauses at its next checkpoint", e.reason) : e.reason, ""},
           job);
+}
+
+void JobApplier::operator()(const event::RestartWished& e) const {
+  Job* job = FindToChange(state, e.job_id);
+  if (job == nullptr) return;
+  job->restart_wish = e.wish;
+  job->offered.insert(e.offered.begin(), e.offered.end());
 }
 
 void JobApplier::operator()(const event::JobPaused& e) const {

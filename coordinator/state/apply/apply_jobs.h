@@ -20,6 +20,7 @@ struct JobApplier {
   void operator()(const event::JobOrigin& e) const;
   void operator()(const event::JobCheckpointed& e) const;
   void operator()(const event::PauseWished& e) const;
+  void operator()(const event::RestartWished& e) const;
   void operator()(const event::JobPaused& e) const;
   void operator()(const event::JobResumed& e) const;
   void operator()(const event::JobScaled& e) const;

@@ -74,6 +74,9 @@ void ReportApplier::operator()(const event::MemberProgressed& e) const {
   if (member == nullptr) return;
   NotePace(e, FindToChange(state, e.job_id));
   const MemberChange change(FindToChange(state, e.job_id), e.rank);
+  if (Job* const job = FindToChange(state, e.job_id);
+      job->spec.script.ddp && e.report.step > member->progress.step)
+    job->digest.stepped = e.time;
   member->progress = e.report;
   member->heard_since_epoch = std::min(member->heard_since_epoch, e.report.epoch);
   if (e.report.step > 0 || e.report.completing) member->joined = absl::InfiniteFuture();
@@ -115,11 +118,16 @@ void ReportApplier::operator()(const event::MemberFinished& e) const {
   JobMember* member = FindMember(state, e.job_id, e.rank);
   if (member == nullptr) return;
   const MemberChange change(FindToChange(state, e.job_id), e.rank);
+  if (const auto worker = state->workers.find(member->worker.worker_id);
+      worker != state->workers.end()) {
+    worker->second.has_succeeded = true;
+    worker->second.failed_jobs.clear();
+  }
   member->phase = MemberPhase::kFinished;
   member->finished = e.report;
   member->epochs = e.epochs;
   member->progress = e.progress;
-  member->progress.step = e.report.steps;
+  member->progress.step = FindToChange(state, e.job_id)->steps.first + e.report.steps;
   member->progress.epoch = e.report.epochs;
   member->progress.logged = e.report.logged;
   member->transport = e.transport;
@@ -156,7 +164,7 @@ void ReportApplier::operator()(const event::MemberComplained& e) const {
   Job* job = FindToChange(state, e.job_id);
   const MemberChange change(job, e.complaint.rank);
   member->reason = e.complaint.message;
-  if (!job->complaint.has_value()) job->complaint = e.complaint;
+  if (!job->complaint.has_value() || e.replaces) job->complaint = e.complaint;
   ++job->revision;
 }
 

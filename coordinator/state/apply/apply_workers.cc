@@ -26,6 +26,9 @@ void WorkerApplier::operator()(const event::WorkerJoined& e) const {
   worker.session = e.session;
   worker.last_heartbeat = worker.last_report = e.time;
   worker.job_id = e.job_id;
+  worker.held_job = e.held_job;
+  worker.has_succeeded = place.has_succeeded;
+  worker.failed_jobs = place.failed_jobs;
   worker.due = e.due;
   if (e.awaits_ready) worker.awaits_ready = e.time;
   for (const std::string& id : e.saved_jobs) {
@@ -40,6 +43,19 @@ void WorkerApplier::operator()(const event::WorkerJoined& e) const {
   // What has waited for this stream is old.
   if (JobMember* const member = FindMember(state, e.job_id, e.info.worker_id))
     member->heard_since_epoch = std::numeric_limits<double>::infinity();
+}
+
+void WorkerApplier::operator()(const event::JobHeld& e) const {
+  const auto worker = state->workers.find(e.worker_id);
+  if (worker != state->workers.end()) worker->second.held_job = e.held_job;
+}
+
+void WorkerApplier::operator()(const event::FailureCharged& e) const {
+  const auto worker = state->workers.find(e.worker_id);
+  if (worker == state->workers.end()) return;
+  std::set<std::string>& failed = worker->second.failed_jobs;
+  std::erase_if(failed, [&](const std::string& id) { return !state->job_number.contains(id); });
+  failed.insert(e.failed_job);
 }
 
 void WorkerApplier::operator()(const event::WorkerReadied& e) const {
@@ -59,6 +75,8 @@ void WorkerApplier::operator()(const event::WorkerLeft& e) const {
 void WorkerApplier::operator()(const event::WorkerDrained& e) const {
   if (e.why.empty()) {
     state->drained.erase(e.worker_id);
+    const auto worker = state->workers.find(e.worker_id);
+    if (worker != state->workers.end()) worker->second.failed_jobs.clear();
   } else {
     state->drained[e.worker_id] = e.why;
   }

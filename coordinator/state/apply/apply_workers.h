@@ -13,6 +13,8 @@ struct WorkerApplier {
   ClusterState* state;
 
   void operator()(const event::WorkerJoined& e) const;
+  void operator()(const event::JobHeld& e) const;
+  void operator()(const event::FailureCharged& e) const;
   void operator()(const event::WorkerReadied& e) const;
   void operator()(const event::DepartureAnnounced& e) const;
   void operator()(const event::WorkerLeft& e) const;

@@ -38,7 +38,11 @@ Decision ReleaseBoundWorkers(const ClusterState& state, absl::Time now) {
       for (const auto& [number, job] : state.jobs) newest[job.spec.name] = &job;
     }
     const Job* const job = newest[worker.info.bound_job];
-    if (job != nullptr && IsFinal(job->state)) {
+    if (const Job* const held = FindJobById(state, worker.held_job);
+        held != nullptr && IsFinal(held->state)) {
+      if (held == job && IsDeliveringSave(state, worker)) continue;
+      Tell(state, id, OutcomeOf(*held), &decision);
+    } else if (job != nullptr && IsFinal(job->state)) {
       Tell(state, id, OutcomeOf(*job), &decision);
     } else if (job == nullptr && now >= worker.last_report + kSubmissionTimeout) {
       const std::string reason = absl::StrCat("no job of this name was submitted within ",

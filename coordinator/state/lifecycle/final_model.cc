@@ -11,7 +11,7 @@
 #include "coordinator/state/lifecycle/ending.h"
 #include "coordinator/state/lifecycle/job_life.h"
 #include "coordinator/state/lifecycle/orders.h"
-#include "coordinator/state/recovery/checkpoints.h"
+#include "coordinator/state/policy/restarts.h"
 #include "coordinator/state/recovery/known_checkpoints.h"
 
 namespace gg {
@@ -80,10 +80,12 @@ Decision FailWithoutModel(const ClusterState& state, const Job& job, absl::Time 
 Decision Conclude(const ClusterState& state, const Job& job, absl::Time now) {
   if (!IsMissing(job)) return Succeed(state, job, now);
   // A run gets new workers. Its script's end must run again, since that may save more than the weights.
-  const bool may_repeat = job.members.front().worker.exits_with_job && MayRestart(job) &&
-                          !job.checkpoints.empty() && LastRefusal(job).empty();
+  const bool may_repeat = job.members.front().worker.exits_with_job &&
+                          MayRestart(job, RestartCause::kMachine) && !job.checkpoints.empty() &&
+                          LastRefusal(job).empty();
   const auto repeat = [&] {
-    return Restart(state, job, "the worker that was to deliver the model is gone", /*but_not=*/-1,
+    return Restart(state, job,
+                   {RestartCause::kMachine, "the worker that was to deliver the model is gone"},
                    now);
   };
   if (may_repeat && job.spec.runs_script()) return repeat();

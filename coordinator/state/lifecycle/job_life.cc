@@ -108,7 +108,7 @@ Decision EndJob(const ClusterState& state, const Job& job, const Ending& ending,
   ended.note = ending.note;
   Seal(job, {ending.culprit, ending.culprit_phase, ending.culprit_reason}, &ended);
   decision.events.push_back(std::move(ended));
-  StopAll(state, job, ending.reason, ending.but_not, &decision);
+  StopAll(state, job, ending.reason, ending.but_not, &decision, ending.saves);
   decision.log.push_back(absl::StrCat(Describe(job), " ", Name(ending.state), ": ", ending.reason));
   return decision;
 }
@@ -182,6 +182,15 @@ Decision OnPrepared(const ClusterState& state, const Job& job, Rank rank,
     Record(job, {now, true, kWorkersDiffer, message, job.members[culprit].worker.worker_id},
            &decision);
   if (!begins) return decision;
+  if (job.ranks > 0 && in.report.ranks > 0 && in.report.ranks != job.ranks) {
+    Record(job,
+           {now, true, "Resized",
+            absl::StrCat("the number of ranks changes from ", job.ranks, " to ", in.report.ranks,
+                         ", and with it the global batch size and the order of the samples, unless "
+                         "the program adjusts them"),
+            ""},
+           &decision);
+  }
   const bool contiguous =
       std::any_of(prepared.members.begin(), prepared.members.end(),
                   [](const JobMember& member) { return !member.prepared->shuffles_first_shards; });
@@ -292,9 +301,13 @@ Decision FailOverTimeLimit(const ClusterState& state, absl::Time now) {
     Ending ending;
     ending.failure = absl::StatusCode::kDeadlineExceeded;
     ending.note = "TimeLimit";
+    ending.saves = true;
+    const bool has_checkpoint =
+        !job.checkpoints.empty() ||
+        (Trains(job.state) && !job.spec.script.ddp && !job.spec.checkpoint.folder.empty());
     ending.reason = absl::StrCat("the job has reached its time limit of ",
                                  absl::FormatDuration(limit), " (spec.workers.max_seconds)",
-                                 job.checkpoints.empty() ? "" : ": `ggctl restart` continues it");
+                                 has_checkpoint ? ": `ggctl restart` continues it" : "");
     return EndJob(state, job, ending, now);
   }
   return {};

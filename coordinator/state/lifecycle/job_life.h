@@ -34,6 +34,7 @@ struct Ending {
   MemberPhase culprit_phase = MemberPhase::kFailed;
   std::string culprit_reason;
   Rank but_not = -1;
+  bool saves = false;  // as for StopAll
 };
 Decision EndJob(const ClusterState& state, const Job& job, const Ending& ending, absl::Time now);
 

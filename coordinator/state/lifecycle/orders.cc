@@ -49,11 +49,13 @@ void Tell(const ClusterState& state, const std::string& worker_id, Command::Body
 }
 
 void StopAll(const ClusterState& state, const Job& job, const std::string& reason, Rank but_not,
-             Decision* decision) {
+             Decision* decision, bool saves) {
+  saves =
+      saves && Trains(job.state) && (job.spec.script.ddp || !job.spec.checkpoint.folder.empty());
   const auto stop = [&](const std::string& id) {
     const auto worker = state.workers.find(id);
     if (worker == state.workers.end() || worker->second.job_id != job.id) return;
-    Tell(state, id, command::Stop{job.id, reason}, decision);
+    Tell(state, id, command::Stop{.job_id = job.id, .reason = reason, .save = saves}, decision);
   };
   for (Rank rank = 0; rank < static_cast<Rank>(job.members.size()); ++rank) {
     if (rank != but_not) stop(job.members[rank].worker.worker_id);

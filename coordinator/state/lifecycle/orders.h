@@ -34,8 +34,9 @@ void Tell(const ClusterState& state, const std::string& worker_id, Command::Body
           Decision* decision);
 
 // Ends the job on every worker that is in it, except on `but_not`, which knows already.
+// With `saves`, each first writes a checkpoint, or uploads the output of its DDP program.
 void StopAll(const ClusterState& state, const Job& job, const std::string& reason, Rank but_not,
-             Decision* decision);
+             Decision* decision, bool saves = false);
 
 }  // namespace gg
 

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "coordinator/state/lifecycle/orders.h"
 #include "coordinator/state/lifecycle/results.h"
+#include "coordinator/state/recovery/checkpoints.h"
 #include "core/checkpoint_left_out.h"
 
 namespace gg {
@@ -27,8 +28,12 @@ Decision Impossible(const Job& job, absl::string_view why) {
 std::string WhyNot(const Job& job) {
   const CheckpointSpec& spec = job.spec.checkpoint;
   if (job.state == JobState::kCompleting) return "has finished training and is about to complete";
-  if (job.spec.script.ddp && !spec.upload)
-    return "keeps its own checkpoints: cancel it, and submit it again later";
+  if (job.spec.script.ddp) {
+    return HasVisibleSaves(job) || SavesOnNotice(job)
+               ? ""
+               : "keeps its own checkpoints, and spec.checkpoint.folder does not name them: cancel "
+                 "it, and submit it again later";
+  }
   if (spec.folder.empty()) {
     return "writes no checkpoints (spec.checkpoint.folder) to resume from: it can only be "
            "cancelled";
@@ -40,11 +45,11 @@ std::string WhyNot(const Job& job) {
   return "";
 }
 
-Decision Halt(const ClusterState& state, const Job& job, const std::string& reason,
-              absl::Time now) {
+Decision Halt(const ClusterState& state, const Job& job, const std::string& reason, absl::Time now,
+              bool saves = false) {
   Decision decision = Unchanged(job);
   decision.events.push_back(event::JobPaused{job.id, now, reason, AtNewestCheckpoint(job)});
-  StopAll(state, job, "the job is paused", /*but_not=*/-1, &decision);
+  StopAll(state, job, "the job is paused", /*but_not=*/-1, &decision, saves);
   decision.log.push_back(
       absl::StrCat(Describe(job), " PAUSED", reason.empty() ? "" : ": ", reason));
   return decision;
@@ -111,6 +116,8 @@ Decision PauseNext(const ClusterState& state, absl::Time now) {
     const bool lost_all = job.state == JobState::kPending || job.state == JobState::kStarting;
     if (lost_all || (reached.has_value() && !IsLast(job, *reached)))
       return Halt(state, job, job.pause->reason, now);
+    if (!reached.has_value() && now >= job.pause->since + SaveWait(job))
+      return Halt(state, job, job.pause->reason, now, /*saves=*/!job.spec.script.ddp);
   }
   return {};
 }

@@ -16,7 +16,8 @@ Decision Pause(const ClusterState& state, const input::PauseJob& in, absl::Time 
 // Also of a job that has not come to its next checkpoint yet. kNotFound; kFailedPrecondition: it is over, or is not to pause.
 Decision Resume(const ClusterState& state, const input::ResumeJob& in, absl::Time now);
 
-// Part of Tick: pauses one job that has come to a checkpoint, or has lost its workers before.
+// Part of Tick: pauses one job that has come to a checkpoint, has lost its workers before, or has
+// waited long enough.
 Decision PauseNext(const ClusterState& state, absl::Time now);
 
 // What follows from a checkpoint that could not be written, for `error`: a job that was to pause there goes on. No events: it was not.

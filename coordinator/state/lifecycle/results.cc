@@ -310,8 +310,11 @@ JobResult Aggregate(const Job& job) {
 JobProgress Summarise(const Job& job, absl::Time now) {
   JobProgress progress;
   progress.total_epochs = TotalEpochs(job);
+  progress.lost_steps = job.progress.lost_steps;
   progress.last_updated = now;
   if (job.members.empty()) return progress;
+  const std::optional<PreparedReport>& prepared = job.members.front().prepared;
+  progress.bits = prepared.has_value() && prepared->bits > 0 ? prepared->bits : job.progress.bits;
   progress.total_steps = TotalSteps(job);
   const EpochPoint evaluation = LastEvaluation(job);
   progress.test_accuracy = evaluation.test_accuracy;
@@ -349,11 +352,16 @@ JobProgress Summarise(const Job& job, absl::Time now) {
   if (progress.step == std::numeric_limits<uint64_t>::max()) progress.step = 0;
   if (std::isinf(progress.epoch)) progress.epoch = 0;
   // Steps before the checkpoint that it began with took no time now.
-  const double done = progress.epoch > 0 ? static_cast<double>(progress.step) *
-                                               (1 - job.begun_epoch / progress.epoch)
-                                         : static_cast<double>(progress.step);
+  const double done =
+      progress.epoch > 0
+          ? static_cast<double>(progress.step) * (1 - job.begun_epoch / progress.epoch)
+          : static_cast<double>(progress.step) - static_cast<double>(job.steps.first);
   if (done > 0 && progress.total_steps >= progress.step && now > job.training) {
-    const double pace = absl::ToDoubleSeconds(now - job.training) / done;
+    double pace = absl::ToDoubleSeconds(now - job.training) / done;
+    // A DDP job counts as training while its program still loads the model.
+    const ProgressReport& first = job.members.front().progress;
+    if (job.spec.script.ddp && first.step_seconds > 0)
+      pace = first.step_seconds + first.step_wait_seconds;
     progress.eta_seconds = pace * static_cast<double>(progress.total_steps - progress.step);
   }
   progress.logged = NewestLogged(job);

@@ -61,7 +61,13 @@ Decision HandOver(const ClusterState& state, absl::Time now) {
   const Job* without_joiner = nullptr;     // nobody can be invited to it
   for (const auto& [id, worker] : state.workers) {
     if (!worker.departing.has_value() || worker.session == 0) continue;
+    if (IsDeliveringSave(state, worker)) continue;  // Its job waits for it while it is registered.
     const Job* const job = FindJobById(state, worker.job_id);
+    if (job != nullptr && job->spec.script.ddp) {
+      if (!AddToBatch(state, LeaveItsJob(state, worker, worker.departing->reason, now), &batch))
+        break;
+      continue;
+    }
     const Rank rank = job == nullptr ? -1 : RankOf(*job, id);
     const bool has_model = job != nullptr && Trains(job->state) && HasModel(*job, rank);
     if (has_model && !connected.contains(job))

@@ -103,11 +103,35 @@ bool HoldsOthersUp(const ClusterState& state, const Worker& absent, absl::Time n
   return known->second;
 }
 
+// Returns whether a silent member may only have lost its path to the coordinator, in a job that
+// would have to restart without it. No rank of a DDP program takes a step without the others.
+bool MayStillTrain(const ClusterState& state, const Worker& worker, absl::Time now) {
+  constexpr absl::Duration kShortOutage = absl::Seconds(10);
+  constexpr absl::Duration kLongestOutage = absl::Minutes(10);
+  constexpr int kMissedSteps = 3;
+  const Job* const job = FindJobById(state, worker.job_id);
+  const absl::Duration silence = now - worker.last_heartbeat;
+  if (job == nullptr || !Trains(job->state) || job->complaint.has_value() ||
+      worker.missed >= worker.last_heartbeat || silence > kLongestOutage)
+    return false;
+  const Rank rank = RankOf(*job, worker.info.worker_id);
+  if (!IsRemaining(*job, rank)) return false;
+  if (!job->spec.script.ddp) {
+    const size_t others = CountRemaining(*job, rank);
+    return others > 0 && others < LeastLeft(job->spec) && silence < kShortOutage;
+  }
+  const ProgressReport& last = job->members[rank].progress;
+  const absl::Duration step = absl::Seconds(last.step_seconds + last.step_wait_seconds);
+  return std::min(silence, now - job->digest.stepped) < std::max(kShortOutage, kMissedSteps * step);
+}
+
 // Why the worker counts as lost by now; "" = it does not.
 std::string WhyLost(const ClusterState& state, const Worker& worker, absl::Time now,
                     StalledJobs* stalled) {
   const ClusterOptions& options = state.options;
   const absl::Duration silent = now - worker.last_heartbeat;
+  if ((worker.session == 0 || silent > options.lease) && MayStillTrain(state, worker, now))
+    return "";
   const auto all_may_come_back = [&] {
     return silent <= options.comeback && AreAllSilent(state, worker, now);
   };
@@ -284,6 +308,7 @@ Decision Register(const ClusterState& state, const input::WorkerRegistered& in, 
   joined.view = in.view;
   joined.awaits_ready = in.awaits_ready;
   joined.saved_jobs = in.saved_jobs;
+  joined.held_job = in.held_job;
   const Job* const other = job == nullptr ? FindJobById(state, in.job_id) : nullptr;
   const bool returns = other != nullptr && MayReturn(state, *other, in);
   if (returns) {
@@ -313,6 +338,11 @@ Decision Leave(const ClusterState& state, const Worker& worker, const std::strin
                absl::Time now) {
   return Remove(state, worker, Way::kLeft, reason.empty() ? "it announced its shutdown" : reason,
                 now);
+}
+
+Decision LeaveItsJob(const ClusterState& state, const Worker& worker, const std::string& reason,
+                     absl::Time now) {
+  return LeaveJob(state, worker, Way::kLeft, reason, now);
 }
 
 Decision Disconnect(const ClusterState& state, const Worker& worker, const std::string& how,

@@ -18,6 +18,9 @@ namespace gg {
 Decision Register(const ClusterState& state, const input::WorkerRegistered& in, absl::Time now);
 Decision Leave(const ClusterState& state, const Worker& worker, const std::string& reason,
                absl::Time now);
+// As Leave, but the worker stays registered.
+Decision LeaveItsJob(const ClusterState& state, const Worker& worker, const std::string& reason,
+                     absl::Time now);
 Decision Disconnect(const ClusterState& state, const Worker& worker, const std::string& how,
                     absl::Time now);
 

@@ -10,7 +10,6 @@
 #include "coordinator/state/lifecycle/orders.h"
 #include "coordinator/state/members/newcomers.h"
 #include "coordinator/state/members/regroup.h"
-#include "coordinator/state/recovery/checkpoints.h"
 #include "coordinator/state/scheduling/placement.h"
 #include "coordinator/state/scheduling/rdma_fit.h"
 #include "coordinator/state/scheduling/view_fit.h"
@@ -41,9 +40,9 @@ Leavers NotWanted(const ClusterState& state, const Job& job) {
   return leavers;
 }
 
-// A joining worker gets the model from those who are there.
+// A joining worker gets the model from those who are there. A DDP program restarts (resizing.h).
 bool MayShrink(const Job& job) {
-  return job.state == JobState::kRunning && !IsUnsettled(job) &&
+  return !job.spec.script.ddp && job.state == JobState::kRunning && !IsUnsettled(job) &&
          CountWithModel(job, -1) == CountRemaining(job, -1);
 }
 
@@ -60,7 +59,6 @@ Decision Release(const ClusterState& state, const Job& job, const Leavers& leave
   how.change = ViewChange::kLeft;
   how.note = "WorkerReleased";
   how.message = ListSome(job, names, ", ");
-  if (job.spec.script.ddp) return Restart(state, job, how.message, /*but_not=*/-1, now);
   Decision decision = Regroup(state, job, how, now);
   for (const Leaver& leaver : how.leavers) {
     Tell(state, job.members[leaver.rank].worker.worker_id,
@@ -72,9 +70,9 @@ Decision Release(const ClusterState& state, const Job& job, const Leavers& leave
 
 // Returns up to `wanted` members above the job's minimum that the waiting job could use.
 Leavers SurplusFor(const Job& job, const Shortage& shortage, size_t wanted) {
-  // A DDP program would restart, and nobody can join a script's later training.
-  if (!MayShrink(job) || job.spec.script.ddp || job.spec.workers.lost != "continue" ||
-      TrainingOf(job) > 0 || job.pause.has_value())
+  // Nobody can join a script's later training.
+  if (!MayShrink(job) || job.spec.workers.lost != "continue" || TrainingOf(job) > 0 ||
+      job.pause.has_value())
     return {};
   const size_t least = std::max(LeastToStart(job.spec), LeastLeft(job.spec));
   if (CountRemaining(job, -1) <= least) return {};

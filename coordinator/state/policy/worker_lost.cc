@@ -9,7 +9,7 @@
 #include "coordinator/state/lifecycle/job_life.h"
 #include "coordinator/state/lifecycle/orders.h"
 #include "coordinator/state/members/regroup.h"
-#include "coordinator/state/recovery/checkpoints.h"
+#include "coordinator/state/policy/restarts.h"
 
 namespace gg {
 namespace {
@@ -52,6 +52,9 @@ Decision End(const ClusterState& state, const Job& job, const WorkerLoss& loss,
   ending.culprit_phase = loss.phase();
   ending.culprit_reason = loss.how;
   ending.but_not = loss.rank;
+  // INTERNAL may mean that the training has diverged, and such a model is no checkpoint.
+  ending.saves = job.spec.script.ddp || loss.way == Way::kLeft ||
+                 (job.spec.checkpoint.upload && loss.code != absl::StatusCode::kInternal);
   ending.note = NoteOf(loss);
   ending.reason = absl::StrCat(DescribeLoss(job, loss), because.empty() ? "" : "; ", because,
                                WhereReplicasAre(job, loss));
@@ -87,30 +90,6 @@ Decision AwaitSavedModel(const ClusterState& state, const Job& job, const Worker
   return decision;
 }
 
-// An eviction or a suspension is no fault of the job, so it uses up none of its restarts.
-bool MayResumeAfterEviction(const Job& job, const WorkerLoss& loss) {
-  return loss.way == Way::kLeft && job.members[loss.rank].worker.exits_with_job &&
-         job.spec.checkpoint.restarts > 0;
-}
-
-Decision AwaitReplacements(const ClusterState& state, const Job& job, const WorkerLoss& loss,
-                           absl::Time now) {
-  Decision decision;
-  decision.job_id = job.id;
-  const std::string reason =
-      absl::StrCat(DescribeLoss(job, loss), "; the job starts again when it has ",
-                   CountWorkers(LeastToStart(job.spec)));
-  decision.events.emplace_back(event::JobPutBack{.job_id = job.id,
-                                                 .time = now,
-                                                 .reason = reason,
-                                                 .worker_id = "",
-                                                 .restarts = true,
-                                                 .evicted = true});
-  StopAll(state, job, reason, loss.rank, &decision);
-  decision.log.push_back(absl::StrCat(Describe(job), " PENDING: ", reason));
-  return decision;
-}
-
 // From a checkpoint, or the job ends. `why` the others do not go on, "" = there are none.
 Decision BeginAgain(const ClusterState& state, const Job& job, const WorkerLoss& loss,
                     std::string why, absl::Time now) {
@@ -118,16 +97,19 @@ Decision BeginAgain(const ClusterState& state, const Job& job, const WorkerLoss&
   // or whose device has failed.
   const bool would_again = loss.way == Way::kFailed && loss.code != absl::StatusCode::kInternal &&
                            job.members[loss.rank].joined == absl::InfiniteFuture();
-  if (would_again || job.spec.checkpoint.folder.empty()) return End(state, job, loss, why, now);
-  if (MayResumeAfterEviction(job, loss)) return AwaitReplacements(state, job, loss, now);
-  if (MayRestart(job)) {
-    return Restart(state, job, absl::StrCat(DescribeLoss(job, loss), why.empty() ? "" : "; ", why),
-                   loss.rank, now, /*unfit=*/loss.code == absl::StatusCode::kInternal);
+  const bool is_ddp = job.spec.script.ddp;
+  if (!is_ddp && (would_again || job.spec.checkpoint.folder.empty()))
+    return End(state, job, loss, why, now);
+  const char* const separator = why.empty() ? "" : "; ";
+  const std::string limit = ExhaustedLimit(job, CauseOf(loss));
+  if (limit.empty()) {
+    return Restart(state, job,
+                   {CauseOf(loss), absl::StrCat(DescribeLoss(job, loss), separator, why), loss.rank,
+                    /*is_unfit=*/loss.code == absl::StatusCode::kInternal},
+                   now);
   }
-  absl::StrAppend(
-      &why, why.empty() ? "" : "; ", "spec.checkpoint.restarts allows ",
-      job.spec.checkpoint.restarts,
-      " restarts without a new checkpoint: continue in a new job with spec.checkpoint.resume_from");
+  absl::StrAppend(&why, separator, limit,
+                  is_ddp ? "" : ": continue in a new job with spec.checkpoint.resume_from");
   return End(state, job, loss, why, now);
 }
 
@@ -173,14 +155,7 @@ Decision GoOn(const ClusterState& state, const Job& job, const WorkerLoss& loss,
     return End(state, job, loss,
                absl::StrCat("the job failed to start for the ", kPutBackMax + 1, "th time"), now);
   }
-  if (job.spec.script.ddp) {
-    if (MayResumeAfterEviction(job, loss)) return AwaitReplacements(state, job, loss, now);
-    if (MayRestart(job)) return Restart(state, job, DescribeLoss(job, loss), loss.rank, now);
-    return End(
-        state, job, loss,
-        absl::StrCat("spec.checkpoint.restarts allows ", job.spec.checkpoint.restarts, " restarts"),
-        now);
-  }
+  if (job.spec.script.ddp) return BeginAgain(state, job, loss, "", now);
   if (loss.saves && DependsOnSavedModel(job, loss.rank))
     return AwaitSavedModel(state, job, loss, now);
   if (!IsLarge(job)) return ContinueWithout(state, job, {loss}, now);

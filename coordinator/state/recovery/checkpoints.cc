@@ -10,6 +10,7 @@
 #include "coordinator/state/lifecycle/orders.h"
 #include "coordinator/state/lifecycle/pausing.h"
 #include "coordinator/state/recovery/known_checkpoints.h"
+#include "coordinator/state/recovery/program_steps.h"
 
 namespace gg {
 namespace {
@@ -34,7 +35,7 @@ Decision Count(const ClusterState& state, const Job& job, const input::WorkerChe
   if (known != nullptr && (known->whole() || known->written_by.contains(in.from.worker_id)))
     return {};
   const JobCheckpoint first = {.name = report.name,
-                               .step = report.step,
+                               .step = job.steps.first + report.step,
                                .epoch = report.epoch,
                                .time = now,
                                .workers = report.workers};
@@ -47,6 +48,8 @@ Decision Count(const ClusterState& state, const Job& job, const input::WorkerChe
                               .workers = before.workers,
                               .replicas = before.replicas + 1,
                               .bytes = before.bytes + report.bytes};
+  // Each machine of a DDP program names the step after which it last wrote.
+  if (job.spec.script.ddp) checkpoint.step = std::max(before.step, first.step);
   if (!checkpoint.whole()) checkpoint.written_by = {in.from.worker_id};
   Decision decision;
   decision.events.push_back(event::JobCheckpointed{job.id, std::move(checkpoint)});
@@ -94,6 +97,7 @@ Decision OnUploadFailed(const ClusterState& state, const input::WorkerIncident& 
 }
 
 Decision OnOrigin(const Job& job, const input::WorkerOrigin& in, absl::Time now) {
+  if (job.spec.script.ddp) return OnProgramOrigin(job, in, now);
   Decision decision;
   event::JobOrigin origin{job.id, now, in.epoch, PassedOver(job, in.checkpoint)};
   // All members say it.
@@ -102,35 +106,19 @@ Decision OnOrigin(const Job& job, const input::WorkerOrigin& in, absl::Time now)
   return decision;
 }
 
-bool MayRestart(const Job& job) {
-  const CheckpointSpec& spec = job.spec.checkpoint;
-  return (!spec.folder.empty() || job.spec.script.ddp) && job.futile_restarts < spec.restarts;
+bool HasVisibleSaves(const Job& job) {
+  return !job.spec.checkpoint.folder.empty() || !job.checkpoints.empty();
 }
 
-Decision Restart(const ClusterState& state, const Job& job, const std::string& reason, Rank but_not,
-                 absl::Time now, bool unfit) {
-  Decision decision;
-  decision.job_id = job.id;
-  event::JobPutBack back;
-  back.job_id = job.id;
-  back.time = now;
-  back.restarts = true;
-  back.unfit = unfit;
-  if (unfit) back.worker_id = job.members[but_not].worker.worker_id;
-  back.reason = absl::StrCat(reason, "; the job restarts from ",
-                             job.checkpoints.empty() ? "the start" : "its newest checkpoint",
-                             " when there are ", CountWorkers(LeastToStart(job.spec)), " (",
-                             job.futile_restarts + 1, " of ", job.spec.checkpoint.restarts,
-                             " restarts without a new checkpoint)");
-  if (job.spec.script.ddp) {
-    back.reason = absl::StrCat(reason, "; all ranks restart when there are ",
-                               CountWorkers(LeastToStart(job.spec)), " (restart ",
-                               job.futile_restarts + 1, ")");
-  }
-  StopAll(state, job, back.reason, but_not, &decision);
-  decision.log.push_back(absl::StrCat(Describe(job), " PENDING: ", back.reason));
-  decision.events.push_back(std::move(back));
-  return decision;
+bool SavesOnNotice(const Job& job) {
+  if (job.members.empty()) return false;
+  const std::optional<PreparedReport>& prepared = job.members.front().prepared;
+  return prepared.has_value() && prepared->saves_on_notice;
+}
+
+absl::Duration SaveWait(const Job& job) {
+  const bool is_worth_it = HasVisibleSaves(job) && !SavesOnNotice(job);
+  return absl::Seconds(is_worth_it ? job.spec.checkpoint.save_wait_seconds : 0);
 }
 
 }  // namespace gg

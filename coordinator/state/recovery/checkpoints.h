@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What the coordinator knows of a job's checkpoints: workers write them and tell it of their parts. A job that has too few workers left
-// begins again from the newest, as often as its spec allows.
+// What the coordinator knows of a job's checkpoints: workers write them and tell it of their parts.
 // Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_COORDINATOR_STATE_RECOVERY_CHECKPOINTS_H_
 #define GOSSIPGRAD_COORDINATOR_STATE_RECOVERY_CHECKPOINTS_H_
@@ -25,11 +24,12 @@ Decision OnUploadFailed(const ClusterState& state, const input::WorkerIncident& 
 // A member of `job` has told what its present start begins with.
 Decision OnOrigin(const Job& job, const input::WorkerOrigin& in, absl::Time now);
 
-bool MayRestart(const Job& job);
-// `job` is RUNNING or COMPLETING; `reason`: what has happened. Who is left, but for `but_not`, is told to stop.
-// With `unfit`, the job then takes the worker of `but_not` only if there are too few others.
-Decision Restart(const ClusterState& state, const Job& job, const std::string& reason, Rank but_not,
-                 absl::Time now, bool unfit = false);
+// Returns whether the coordinator hears of the job's checkpoints.
+bool HasVisibleSaves(const Job& job);
+// Returns whether the job is a DDP program that saves its present step when it is stopped.
+bool SavesOnNotice(const Job& job);
+// Returns for how long a stop that can wait does so for the job's next checkpoint.
+absl::Duration SaveWait(const Job& job);
 
 }  // namespace gg
 

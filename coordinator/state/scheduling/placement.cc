@@ -20,6 +20,7 @@
 #include "coordinator/state/scheduling/rdma_fit.h"
 #include "coordinator/state/scheduling/reachability.h"
 #include "coordinator/state/scheduling/view_fit.h"
+#include "core/first_names.h"
 #include "core/spec/exchange/algorithms.h"
 
 namespace gg {
@@ -66,7 +67,8 @@ void SortByOrder(Group* group) {
 std::map<std::string, Group> IdleByTransport(const ClusterState& state, absl::Time now) {
   std::map<std::string, Group> idle;
   for (const auto& [id, worker] : state.workers) {
-    if (!worker.job_id.empty() || state.drained.contains(id)) continue;
+    if (!worker.job_id.empty() || state.drained.contains(id) || worker.departing.has_value())
+      continue;
     // When many die at once, each would cost a job one of its few attempts to start.
     if (IsLarge(state) && now - worker.last_heartbeat > state.options.lease / 2) continue;
     idle[worker.info.transport].push_back(&worker);
@@ -293,8 +295,14 @@ struct StartAttempt {
 };
 
 // `idle` are enough by number.
-StartAttempt TryStart(const ClusterState& state, const Census& census, const Job& job,
-                      const Group& idle, absl::Time now) {
+StartAttempt TryStart(const ClusterState& state, const Census& census, const Job& job, Group idle,
+                      absl::Time now) {
+  if (const std::vector<std::string> ids = DeliveringWorkers(state, job);
+      job.spec.script.ddp && !ids.empty())
+    return {{}, "waiting for the program to stop, and for its last save, on " + FirstNames(ids, 3)};
+  const auto is_delivering = [&](const Worker* worker) { return IsDeliveringSave(state, *worker); };
+  if (std::erase_if(idle, is_delivering) > 0 && std::ssize(idle) < job.spec.workers.max)
+    return {{}, "waiting for workers that are still stopping another job"};
   Screening screening = ScreenWorkers(state, job, idle, now);
   if (screening.waits || !screening.decision.events.empty())
     return {std::move(screening.decision), "checking that the workers reach each other"};

@@ -5,6 +5,8 @@
 #include <signal.h>
 #include <sys/resource.h>
 
+#include <sys/syscall.h>
+#include <unistd.h>
 #include <filesystem>
 #include <fstream>
 #include <map>
@@ -51,10 +53,10 @@ std::vector<pid_t> DescendantsOf(pid_t root) {
   return found;
 }
 
-bool HandlesAbort(pid_t pid) {
+bool HandlesSignal(pid_t pid, int number) {
   uint64_t caught = 0;
   return absl::SimpleHexAtoi(ProcessStatus(pid, "SigCgt:"), &caught) &&
-         (caught >> (SIGABRT - 1) & 1) != 0;
+         (caught >> (number - 1) & 1) != 0;
 }
 
 bool HasEnded(pid_t pid) {
@@ -64,11 +66,31 @@ bool HasEnded(pid_t pid) {
 
 }  // namespace
 
+std::vector<pid_t> ProcessesWithStacks(pid_t root) {
+  std::vector<pid_t> processes = DescendantsOf(root);
+  std::erase_if(processes, [](pid_t pid) { return !HandlesSignal(pid, kStackSignal); });
+  if (processes.size() > kMaxAborted) processes.resize(kMaxAborted);
+  return processes;
+}
+
+void AskForStack(pid_t process) {
+  syscall(SYS_tgkill, process, process, kStackSignal);
+}
+
+std::vector<pid_t> FrozenProcesses(pid_t root) {
+  std::vector<pid_t> processes = DescendantsOf(root);
+  std::erase_if(processes, [](pid_t pid) {
+    const std::string state = ProcessStatus(pid, "State:\t");
+    return !state.starts_with('T') && !state.starts_with('t');
+  });
+  return processes;
+}
+
 void AbortWithStacks(pid_t root) {
   std::vector<pid_t> processes = DescendantsOf(root);
   // Otherwise the first death would end or wake the others.
   for (const pid_t pid : processes) kill(pid, SIGSTOP);
-  std::erase_if(processes, [](pid_t pid) { return !HandlesAbort(pid); });
+  std::erase_if(processes, [](pid_t pid) { return !HandlesSignal(pid, SIGABRT); });
   if (processes.size() > kMaxAborted) processes.resize(kMaxAborted);
   // Children go first, since they may die with their parents.
   for (auto pid = processes.rbegin(); pid != processes.rend(); ++pid) {

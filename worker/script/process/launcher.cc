@@ -18,6 +18,7 @@
 #include "absl/strings/str_split.h"
 #include "core/descriptor.h"
 #include "core/status.h"
+#include "worker/script/process/hung_script.h"
 
 namespace gg {
 namespace {
@@ -122,6 +123,7 @@ absl::StatusOr<std::vector<Variables>> GroupVariables(int processes, int threads
     const std::string mode = ValueOf(environment, "GOSSIPGRAD_DDP");
     common["GOSSIPGRAD_DDP"] = mode.empty() ? "auto" : mode;
     common["GOSSIPGRAD_DDP_JOB"] = absl::StrCat(1);
+    common["GOSSIPGRAD_STACK_SIGNAL"] = absl::StrCat(kStackSignal);
   }
   if (int worker = 0;
       absl::SimpleAtoi(ValueOf(environment, "GOSSIPGRAD_LOCAL_RANK"), &worker) && worker >= 0) {
@@ -137,7 +139,7 @@ absl::StatusOr<std::vector<Variables>> GroupVariables(int processes, int threads
   return all;
 }
 
-int ForkGroup(int processes, int descriptors, bool terminates) {
+int ForkGroup(int processes, int descriptors, bool terminates, int64_t grace_ms) {
   const pid_t launcher = getpid();
   for (int rank = 0; rank < processes; ++rank) {
     const pid_t child = fork();
@@ -154,8 +156,9 @@ int ForkGroup(int processes, int descriptors, bool terminates) {
   while (status == 0 && wait(&status) > 0) {
   }
   if (terminates && status != 0 && group_is_signalled == 0) kill(0, SIGTERM);
-  const int grace = terminates ? kTerminationGraceMs : WIFSIGNALED(status) ? 0 : kGroupGraceMs;
-  for (int waited = 0; waited < grace && waitpid(-1, nullptr, WNOHANG) >= 0; waited += kGroupPollMs)
+  const int64_t grace = terminates ? grace_ms : WIFSIGNALED(status) ? 0 : kGroupGraceMs;
+  for (int64_t waited = 0; waited < grace && waitpid(-1, nullptr, WNOHANG) >= 0;
+       waited += kGroupPollMs)
     poll(nullptr, 0, kGroupPollMs);
   _exit(WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status));
 }

@@ -5,6 +5,7 @@
 #ifndef GOSSIPGRAD_WORKER_SCRIPT_PROCESS_LAUNCHER_H_
 #define GOSSIPGRAD_WORKER_SCRIPT_PROCESS_LAUNCHER_H_
 
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
@@ -13,8 +14,6 @@
 #include "absl/status/statusor.h"
 
 namespace gg {
-
-inline constexpr int kTerminationGraceMs = 30000;
 
 using Variables = std::map<std::string, std::string>;
 
@@ -40,8 +39,8 @@ absl::StatusOr<std::vector<Variables>> GroupVariables(int processes, int threads
 
 // Between fork and exec. Returns in each of `processes` children, with its rank. The caller closes
 // the descriptors from 3 to below `descriptors`, waits, and exits as the first child that fails.
-// With `terminates`, the others then get SIGTERM and kTerminationGraceMs, as from torchrun.
-int ForkGroup(int processes, int descriptors, bool terminates);
+// With `terminates`, the others then get SIGTERM and `grace_ms`, as from torchrun.
+int ForkGroup(int processes, int descriptors, bool terminates, int64_t grace_ms);
 
 }  // namespace gg
 

@@ -32,6 +32,13 @@ class SecretMask {
   std::string held_;
 };
 
+// Returns the variables of a worker's environment whose values its scripts' output must not show:
+// those named like a credential, and those named GOSSIPGRAD_MASK_*, which the Helm charts fill
+// from Secrets. It skips short values, booleans, and paths below a directory of this machine.
+// The result is only for a SecretMask: scripts must not get the GOSSIPGRAD_* variables.
+std::map<std::string, std::string> SecretsOfWorker(
+    const std::map<std::string, std::string>& environment);
+
 // Keeps a flood of output from slowing the script or the worker. Beyond its budget it passes on only
 // the end of what has come, once a second, after a line that counts the rest.
 class FloodGate {

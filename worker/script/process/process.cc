@@ -10,6 +10,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <linux/sockios.h>
+#include <sys/ioctl.h>
 #include <algorithm>
 #include <array>
 #include <atomic>
@@ -36,7 +38,7 @@
 namespace gg {
 namespace {
 
-// Within what the daemon gives a job to end.
+// For a script to read `stop`, before it gets SIGTERM.
 constexpr absl::Duration kStopGrace = absl::Milliseconds(1500);
 constexpr absl::Duration kSignalPoll = absl::Milliseconds(50);
 // A supervisor signals the launcher and the worker one after the other.
@@ -111,8 +113,10 @@ struct ExecFailure {
 };
 
 // Between fork and exec, so only async-signal-safe calls. `from[i]` becomes descriptor i.
-[[noreturn]] void BecomeScript(std::array<int, kChildDescriptors> from, const ScriptSpec& spec,
+[[noreturn]] void BecomeScript(std::array<int, kChildDescriptors> from, const ScriptLaunch& launch,
                                char** words, std::vector<std::vector<char*>>& environments) {
+  const ScriptSpec& spec = launch.spec;
+  const int64_t grace_ms = absl::ToInt64Milliseconds(launch.grace);
   for (int& fd : from) fd = fcntl(fd, F_DUPFD, kChildDescriptors);
   for (int fd = 0; fd < kChildDescriptors; ++fd) dup2(from[static_cast<size_t>(fd)], fd);
   fcntl(kChildReport, F_SETFD, FD_CLOEXEC);
@@ -129,7 +133,8 @@ struct ExecFailure {
   failure.in_directory = !spec.directory.empty() && chdir(spec.directory.c_str()) != 0 ? 1 : 0;
   if (failure.in_directory == 0) {
     const auto processes = static_cast<int>(environments.size());
-    const int rank = processes > 1 ? ForkGroup(processes, kChildDescriptors, spec.ddp) : 0;
+    const int rank =
+        processes > 1 ? ForkGroup(processes, kChildDescriptors, spec.ddp, grace_ms) : 0;
     environ = environments[static_cast<size_t>(rank)].data();  // whose PATH counts
     execvp(words[0], words);
   }
@@ -144,6 +149,7 @@ class ChildScript final : public ScriptProcess {
               const ScriptLaunch& launch)
       : supervisor_(std::move(supervisor)),
         is_ddp_(launch.spec.ddp),
+        grace_(launch.grace),
         socket_(std::move(socket)),
         output_(std::move(output)),
         server_(std::move(server)),
@@ -165,7 +171,7 @@ class ChildScript final : public ScriptProcess {
   std::optional<ScriptExit> Exited(bool /*closed*/) override {
     if (exit_.has_value()) return exit_;
     const std::optional<int> status = supervisor_->Status();
-    if (!status.has_value() || MayOutliveLauncher()) return std::nullopt;
+    if (!status.has_value() || MayOutliveLauncher() || OutlivesShell(*status)) return std::nullopt;
     EndGroup();
     exit_ = ScriptExit{.last_error = output_->Finish()};
     if (WIFEXITED(*status)) {
@@ -186,26 +192,47 @@ class ChildScript final : public ScriptProcess {
     exit_ = ScriptExit{.signal = SIGABRT, .last_error = output_->Finish()};
   }
 
+  int supervisor_pid() const override { return exit_.has_value() ? 0 : supervisor_->pid(); }
+  void SetDone(bool done) override { is_done_ = done; }
+
+  void Terminate() override {
+    if (exit_.has_value() || std::exchange(is_terminated_, true)) return;
+    if (worker_signal_().number != SIGINT) SignalScript(SIGTERM);  // Else it has had that signal.
+  }
+
   void Stop(absl::string_view reason) override {
-    if (exit_.has_value()) return;
+    if (exit_.has_value() || is_terminated_)
+      return;  // The caller of Terminate has given the grace.
     StopServing();
     AnnounceSignal();
+    const absl::Time deadline = RealClock().Now() + grace_;
     const WorkerSignal signal = worker_signal_();
     // Only now: a script's own handler must not cut a handover short.
-    if (signal.number == SIGTERM || (is_ddp_ && signal.number == 0)) SignalScript(SIGTERM);
+    if (signal.number == SIGTERM || is_ddp_) Terminate();
     SendScriptStop(socket(), reason);
     shutdown(socket(), SHUT_WR);  // which a script notices in the middle of a step
     const auto exited = [this] { return Exited(false).has_value(); };
     Within(kStopGrace, exited);
-    if (is_ddp_) {
-      Within(absl::Milliseconds(kTerminationGraceMs),
-             [&] { return exited() || worker_signal_().number != 0; });
-    }
+    // A script that has finished its training, or has read `stop`, may be saving.
+    if (!is_done_ && HasUnreadFrames()) Terminate();
     if (signal.number != 0 && !exited()) SignalScript(kWorkerEndsSignal);  // wakes it, as below
-    Within(signal.deadline - RealClock().Now(), exited);
+    Within((signal.number != 0 ? signal.deadline : deadline) - RealClock().Now(), exited);
   }
 
  private:
+  bool HasUnreadFrames() const {
+    int bytes = 0;
+    return ioctl(socket(), SIOCOUTQ, &bytes) != 0 || bytes > 0;
+  }
+
+  // SIGTERM ends a shell at once, while the program that it has started may still be saving.
+  bool OutlivesShell(int status) const {
+    const bool was_terminated =
+        WIFSIGNALED(status) ? WTERMSIG(status) == SIGTERM : WEXITSTATUS(status) == 128 + SIGTERM;
+    return is_ddp_ && is_terminated_ && was_terminated &&
+           (kill(-pid_, 0) == 0 || server_->JoinedRuns());
+  }
+
   static void Within(absl::Duration timeout, absl::FunctionRef<bool()> done) {
     const absl::Time deadline = RealClock().Now() + timeout;
     while (!done() && RealClock().Now() < deadline) poll(nullptr, 0, 5);
@@ -250,11 +277,14 @@ class ChildScript final : public ScriptProcess {
   const std::unique_ptr<Supervisor> supervisor_;
   const pid_t pid_ = supervisor_->script();
   const bool is_ddp_;  // all its processes get the signals, as under torchrun
+  const absl::Duration grace_;
   const Descriptor socket_;
   const std::unique_ptr<ScriptOutput> output_;
   const std::unique_ptr<LinkServer> server_;
   const std::function<WorkerSignal()> worker_signal_;
   std::optional<ScriptExit> exit_;
+  bool is_done_ = false;
+  bool is_terminated_ = false;
   absl::Time launcher_ended_ = absl::InfiniteFuture();
   bool announced_ = false;  // belongs to thread_ while that runs
   std::atomic<bool> serving_ = true;
@@ -307,7 +337,7 @@ absl::StatusOr<std::unique_ptr<ScriptProcess>> StartScript(const ScriptLaunch& l
   if (pid == 0) {
     BecomeScript({input.get(), out.script.get(), err.script.get(), link.script.get(),
                   report.script.get(), control.script.get()},
-                 launch.spec, words.data(), environments);
+                 launch, words.data(), environments);
   }
   report.script.Close();
   control.script.Close();
@@ -317,11 +347,12 @@ absl::StatusOr<std::unique_ptr<ScriptProcess>> StartScript(const ScriptLaunch& l
   ExecFailure failure;
   while (read(report.worker.get(), &failure, sizeof(failure)) < 0 && errno == EINTR) {
   }
+  Variables masked = SecretsOfWorker(launch.environment);
+  for (const auto& [name, value] : launch.secrets) masked[name] = value;
   auto script = std::make_unique<ChildScript>(
       std::move(supervisor), std::move(link.worker),
       std::make_unique<ScriptOutput>(std::move(out.worker), std::move(err.worker), std::move(wake),
-                                     launch.sink, SecretMask(launch.secrets),
-                                     launch.on_thread_start),
+                                     launch.sink, SecretMask(masked), launch.on_thread_start),
       std::move(server), launch);
   if (failure.error == 0) return script;
   const std::string what =

@@ -42,7 +42,11 @@ class ScriptProcess {
   virtual std::string Masked(const std::string& text) const { return text; }
   // It hangs: its stacks go to the log, and it is killed.
   virtual void AbortHung() {}
-  // The job is over: a script that still runs is told `reason` and gets a moment to exit.
+  // Of the process above all of the script's; 0 = this worker has not started it.
+  virtual int supervisor_pid() const { return 0; }
+  // Sends SIGTERM to all processes of a DDP program, and returns. The link stays open.
+  virtual void Terminate() {}
+  // The job is over: a script that still runs is told `reason`, and gets the rest of its grace period.
   virtual void Stop(absl::string_view /*reason*/) {}
 };
 
@@ -62,6 +66,7 @@ struct ScriptLaunch {
   std::function<WorkerSignal()> worker_signal = nullptr;  // polled, from several threads
   std::optional<ScriptWorld> world = std::nullopt;        // with spec.ddp
   Variables secrets = {};                                 // the values of spec.secrets
+  absl::Duration grace = absl::ZeroDuration();  // between the request to stop and the kill
 };
 
 // Starts the script in a session of its own, on the calling thread's CPUs. All its descendants are

@@ -13,6 +13,25 @@ namespace {
 
 using ::testing::ElementsAre;
 
+TEST(SecretsOfWorkerTest, TakesCredentialsAndMarkedValuesButNoSettings) {
+  const std::map<std::string, std::string> secrets = {{"HF_TOKEN", "made-up-value"},
+                                                      {"wandb_api_key_2", "made-up-value\n"},
+                                                      {"AWS_SECRET_ACCESS_KEY", "/madeUp/value"},
+                                                      {"GOSSIPGRAD_MASK_0_PLAIN", "made-up-value"},
+                                                      {"GOSSIPGRAD_MASK_PASSWORD", "short"}};
+  std::map<std::string, std::string> environment = {
+      {"TOKENIZERS_PARALLELISM", "false"},
+      {"MAX_TOKENS", "100000000"},
+      {"EOS_TOKEN", "<|endoftext|>"},
+      {"METRIC_KEY", "eval_loss"},
+      {"GOOGLE_APPLICATION_CREDENTIALS", "/etc/keys/a.json"},
+      {"GOSSIPGRAD_MASK_0_STAGE", "test"},
+      {"GOSSIPGRAD_MASK_0_USE_TOKEN", "True"},
+      {"_", "gg-worker"}};
+  environment.insert(secrets.begin(), secrets.end());
+  EXPECT_EQ(SecretsOfWorker(environment), secrets);
+}
+
 TEST(SampleLedgerTest, ShardsAsDistributedSamplerDoes) {
   Standing own;
   SampleLedger ledger(own, {}, 7, 2, 3);

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Decides whether a job of any kind may start again, and what that start counts against
+// (docs/stops.md#restarts).
+// Thread-safety: pure functions.
+#ifndef GOSSIPGRAD_COORDINATOR_STATE_POLICY_RESTARTS_H_
+#define GOSSIPGRAD_COORDINATOR_STATE_POLICY_RESTARTS_H_
+
+#include <cstdint>
+#include <string>
+
+#include "coordinator/state/decide.h"
+
+namespace gg {
+
+enum class RestartCause : uint8_t {
+  kPlanned,  // A notice, a drain or a resize. It counts against nothing.
+  kMachine,  // A machine was lost or is broken. Only a long row without progress ends the job.
+  kProgram,  // It counts against spec.checkpoint.restarts.
+};
+
+RestartCause CauseOf(const WorkerLoss& loss);
+
+// Returns the limit that forbids another restart, as a clause of the job's reason, or "".
+std::string ExhaustedLimit(const Job& job, RestartCause cause);
+// Returns whether the job has something to restart from, and no limit forbids it.
+bool MayRestart(const Job& job, RestartCause cause = RestartCause::kProgram);
+
+struct RestartRequest {
+  RestartCause cause = RestartCause::kProgram;
+  std::string reason;     // Says what has happened.
+  Rank culprit = -1;      // This member knows already, and is not told to stop.
+  bool is_unfit = false;  // The job takes the culprit again only if there are too few others.
+};
+// Stops all members of a job that trains, and lets it wait for workers.
+Decision Restart(const ClusterState& state, const Job& job, const RestartRequest& request,
+                 absl::Time now);
+
+// These two are for Apply. Call the first while the job still has its members.
+void CountRestart(const event::JobPutBack& restart, Job* job);
+void CountProgress(Job* job);
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_COORDINATOR_STATE_POLICY_RESTARTS_H_

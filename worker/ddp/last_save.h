@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Judges a save after which the program has taken no step, by comparing it with the program's earlier
+// saves (docs/protocols.md#the-last-save). It reads neither a clock nor a disk.
+// Thread-safety: thread-compatible.
+#ifndef GOSSIPGRAD_WORKER_DDP_LAST_SAVE_H_
+#define GOSSIPGRAD_WORKER_DDP_LAST_SAVE_H_
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "files/tree.h"
+
+namespace gg {
+
+enum class SaveForm : uint8_t {
+  kNone,     // Nothing has changed.
+  kUsual,    // It has written all files of an earlier save, and none is smaller.
+  kPartial,  // It has written only some of them, or has damaged files that it does not usually write.
+  kNew,      // It only adds files of other names.
+};
+
+// Remembers what one machine has written in its whole saves. Numbers in names do not count.
+class SaveForms {
+ public:
+  // `written` may span several saves, if `max_count` limits the files of one name in a save.
+  void Learn(const FileTree& written, size_t max_count = SIZE_MAX);
+  // Compares `tree` with the last whole one. Files that are `settled` may have shrunk a little.
+  SaveForm Classify(const FileTree& whole, const FileTree& tree, bool settled) const;
+
+ private:
+  struct Files {
+    size_t count = 0;
+    uint64_t min_bytes = UINT64_MAX;
+  };
+  using Shape = std::map<std::string, Files>;  // By name, with each number as "#".
+  static Shape ShapeOf(const FileTree& tree);
+
+  std::vector<Shape> shapes_;  // The newest few.
+};
+
+enum class ProgramEnd : uint8_t {
+  kOrderly,  // It has exited with status 0, and no signal has cut into a save.
+  kOwn,      // It has failed, or has ended at a signal that came between two saves.
+  kKilled,   // It may have been at any point.
+};
+
+// Returns whether this machine's files may be torn.
+bool IsDoubtful(SaveForm form, ProgramEnd end, bool settled, bool had_writer);
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_DDP_LAST_SAVE_H_

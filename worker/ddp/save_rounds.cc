@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/ddp/save_rounds.h"
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "core/status.h"
+#include "worker/elastic/all_gather.h"
+
+namespace gg {
+namespace {
+
+constexpr char kOldSaving[] = "saving";
+constexpr char kOldChanged[] = "changed";
+
+std::string OldWordOf(uint32_t bits) {
+  if ((bits & SaveBits::kIncomplete) != 0) return kOldSaving;
+  return (bits & SaveBits::kChanged) != 0 ? kOldChanged : "";
+}
+
+uint32_t BitsOfWord(const std::string& word) {
+  uint32_t bits = 0;
+  if (absl::SimpleAtoi(word, &bits)) return bits;
+  bits = SaveBits::kRunning | SaveBits::kChangedElsewhere;
+  if (word == kOldSaving) bits |= SaveBits::kIncomplete;
+  if (word == kOldChanged) bits |= SaveBits::kChanged;
+  return bits;
+}
+
+}  // namespace
+
+absl::StatusOr<std::vector<std::string>> SaveRounds::Gather(std::string own,
+                                                            MayContinue may_continue) {
+  if (group_ == nullptr) return std::vector{std::move(own)};
+  group_->Expire(Channel::kTrade, ++pass_);
+  // A silent member's lease ends this wait, through `may_continue`.
+  return AllGather(*group_, RealClock(), pass_, std::move(own), absl::Hours(24), may_continue);
+}
+
+absl::StatusOr<uint32_t> SaveRounds::Combine(uint32_t own, MayContinue may_continue) {
+  GG_ASSIGN_OR_RETURN(const std::vector<std::string> words,
+                      Gather(has_old_members_ ? OldWordOf(own) : absl::StrCat(own), may_continue));
+  uint32_t any = 0;
+  for (const std::string& word : words) any |= BitsOfWord(word);
+  return any;
+}
+
+}  // namespace gg

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Lets the members of a DDP job tell each other, round after round, what state their files are in.
+// Thread-safety: thread-compatible. It uses Channel::kTrade from pass 1 on.
+#ifndef GOSSIPGRAD_WORKER_DDP_SAVE_ROUNDS_H_
+#define GOSSIPGRAD_WORKER_DDP_SAVE_ROUNDS_H_
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/statusor.h"
+#include "worker/transport/transport.h"
+
+namespace gg {
+
+// A member sets the bits that hold for it. A round returns those that any member has set.
+struct SaveBits {
+  enum : uint32_t {
+    kIncomplete = 1 << 0,  // Its files must not be copied now.
+    kChanged = 1 << 1,     // They differ from the last checkpoint.
+    kWriting = 1 << 2,     // A signal now would tear a save.
+    kUsual =
+        1 << 3,  // It has written files that its earlier saves had too, and no step has followed.
+    kSkipped = 1 << 4,           // It had a part in the last save, and has written nothing since.
+    kBusy = 1 << 5,              // It copies or uploads.
+    kRunning = 1 << 6,           // Its program has not ended.
+    kUnsuccessful = 1 << 7,      // Its program has ended, and had failed or was stopped.
+    kDoubtful = 1 << 8,          // Its program has ended, and its files may be torn.
+    kChangedElsewhere = 1 << 9,  // As kChanged, but never set by rank 0.
+  };
+
+  // Returns whether some members have written their part of a save, and others have not.
+  static bool LacksParts(uint32_t bits) { return (bits & kUsual) != 0 && (bits & kSkipped) != 0; }
+};
+
+class SaveRounds {
+ public:
+  using MayContinue = absl::FunctionRef<absl::Status()>;
+
+  // `group` outlives this, and is null in a job of one worker. `has_old_members`: some are of release
+  // 0.4, which tells only the first two bits, and only while its program runs.
+  SaveRounds(PeerGroup* group, bool has_old_members)
+      : group_(group), has_old_members_(has_old_members) {}
+
+  bool has_old_members() const { return has_old_members_; }
+
+  // Every member must make the same calls. They wait until a member is lost or `may_continue` fails.
+  absl::StatusOr<std::vector<std::string>> Gather(std::string own, MayContinue may_continue);
+  absl::StatusOr<uint32_t> Combine(uint32_t own, MayContinue may_continue);
+
+ private:
+  PeerGroup* const group_;
+  const bool has_old_members_;
+  uint64_t pass_ = 0;
+};
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_WORKER_DDP_SAVE_ROUNDS_H_
