@@ -23,6 +23,7 @@
 #include "proto/codec/stored_log.h"
 #include "proto/json/brief_job.h"
 #include "proto/json/documents.h"
+#include "proto/json/spec/spec_json.h"
 #include "proto/json/text.h"
 #include "proto/json/values.h"
 #include "web/host_names.h"
@@ -185,8 +186,10 @@ Json FieldsToJson(const JobSpec& spec) {
   std::vector<std::string> unused;
   for (const Field& field : Fields()) {
     if (!JobHasField(spec, field.path)) continue;
-    if (GetField(field, spec) == GetField(field, defaults)) at_default.emplace_back(field.path);
-    if (!IsUsed(spec.exchange, field.path)) unused.emplace_back(field.path);
+    const bool is_idle = IsIdleDdpField(spec, field);
+    if (is_idle || GetField(field, spec) == GetField(field, defaults))
+      at_default.emplace_back(field.path);
+    if (is_idle || !IsUsed(spec.exchange, field.path)) unused.emplace_back(field.path);
   }
   return {{"at_default", at_default}, {"unused", unused}};
 }
@@ -278,7 +281,12 @@ absl::StatusOr<Json> OfJob(ClusterView& view, absl::string_view path, const std:
   if (parts.size() == 1) return JobDocument(view, name, query);
   if (parts.size() == 2 && parts[1] == "history") {
     const absl::StatusOr<v1::JobHistory> history = view.History(name);
-    return history.ok() ? absl::StatusOr<Json>(HistoryToJson(*history)) : history.status();
+    GG_RETURN_IF_ERROR(history.status());
+    v1::GetJobRequest request;
+    request.set_name(name);
+    request.set_brief(true);
+    GG_ASSIGN_OR_RETURN(const v1::GetJobResponse response, view.FindJob(request));
+    return HistoryToJson(*history, response.job().progress());
   }
   if (parts.size() == 2 && parts[1] == "partners") return PartnersDocument(view, name, query);
   if (parts.size() == 2 && parts[1] == "log") return LogDocument(view, name);

@@ -188,6 +188,7 @@ Findings CheckOnThisMachine(const JobPlace& place, JobSpec& spec, DataChecker& c
     CheckNumber(spec, found);
     CheckScriptHere(spec.script, found);
   }
+  CheckLauncher(spec, found);
   if (!IsUsed(spec.exchange, kSchedule)) return found;
   if (spec.exchange.schedule == "graph") CheckGraph(spec, place, found);
   if (spec.exchange.schedule == "hierarchical" && place.here) CheckGroups(spec, place, found);

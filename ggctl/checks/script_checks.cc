@@ -3,13 +3,16 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <string>
 #include <system_error>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "ggctl/jobfile/environment.h"
 
@@ -34,7 +37,44 @@ bool ScriptFinds(const ScriptSpec& script, const std::string& program) {
   return false;
 }
 
+bool IsTorchLauncher(absl::string_view word) {
+  const absl::string_view name = word.substr(word.rfind('/') + 1);
+  return name == "torchrun" || name == "torch.distributed.run" ||
+         name == "torch.distributed.launch";
+}
+
+// Returns the launcher's option that allows only one machine, or "". The words after the script's
+// name are the script's own.
+std::string SingleMachineOption(const std::vector<std::string>& command) {
+  constexpr absl::string_view kWithoutValue[] = {"-m", "--module", "--no-python", "--run-path",
+                                                 "--use-env"};
+  auto word = std::ranges::find_if(command, [](const std::string& each) {
+    return IsTorchLauncher(each) || each.ends_with(".py") || each.ends_with(".sh");
+  });
+  if (word == command.end() || !IsTorchLauncher(*word)) return "";
+  while (++word != command.end() && word->starts_with('-')) {
+    std::string option = absl::StrReplaceAll(*word, {{"_", "-"}});
+    if (option == "--standalone") return option;
+    if (std::ranges::count(kWithoutValue, option) > 0) continue;
+    if (!absl::StrContains(option, '=') && word + 1 != command.end())
+      absl::StrAppend(&option, "=", *++word);
+    if (option == "--nnodes=1" || option == "--nnodes=1:1") return option;
+  }
+  return "";
+}
+
 }  // namespace
+
+void CheckLauncher(const JobSpec& spec, Findings& found) {
+  if (!spec.script.ddp || spec.workers.max < 2) return;
+  const std::string option = SingleMachineOption(spec.script.command);
+  if (option.empty()) return;
+  found.errors.push_back(
+      {"spec.script.command",
+       absl::StrCat("with torchrun's ", option, ", each of the ", spec.workers.max,
+                    " workers would train alone"),
+       "remove that option, or the launcher: --ddp --processes N -- python train.py"});
+}
 
 void CheckScriptHere(const ScriptSpec& script, Findings& found) {
   std::error_code ignored;

@@ -21,6 +21,7 @@
 #include "ggctl/output/format.h"
 #include "ggctl/output/progress.h"
 #include "ggctl/output/shell_word.h"
+#include "ggctl/output/views/ddp_job.h"
 #include "ggctl/output/views/job_workers.h"
 #include "ggctl/output/views/script_job.h"
 #include "proto/json/brief_job.h"
@@ -204,6 +205,11 @@ OutcomeRows SummaryRows(const v1::Job& job) {
         "trained",
         absl::StrFormat("%s steps in %.1f s%s", Thousands(static_cast<double>(r.steps())),
                         r.train_seconds(), job.restarts() > 0 ? ", since the last restart" : ""));
+    if (job.progress().step() > r.steps())
+      rows.emplace_back("final step", Thousands(static_cast<double>(job.progress().step())));
+    for (const std::string& name : LoggedNamesOf(job.progress()))
+      rows.emplace_back(Printable(name),
+                        LoggedText(LoggedValue(job.progress(), name)) + " (last logged)");
     rows.emplace_back("communication",
                       r.sent_bytes_per_step() > 0 ? "a coded all-reduce" : "torch's own");
     add_model();
@@ -254,6 +260,7 @@ OutcomeRows SummaryRows(const v1::Job& job) {
     rows.emplace_back("consensus", absl::StrFormat("distance %s, %d skipped exchanges", distance,
                                                    r.skipped_exchanges()));
   }
+  for (auto& fact : DdpFacts(job, absl::Now())) rows.push_back(std::move(fact));
   for (const v1::JobEvent& event : job.events()) {
     if (event.reason() == "UploadFailed") rows.emplace_back("warning", Printable(event.message()));
   }

@@ -2,6 +2,7 @@
 #include "ggctl/client/job_parts.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -10,6 +11,7 @@
 #include "ggctl/exit_code.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/job_json.h"
+#include "ggctl/output/views/ddp_job.h"
 #include "ggctl/output/views/script_job.h"
 
 namespace gg {
@@ -20,10 +22,11 @@ using Json = nlohmann::ordered_json;
 
 // Without a space, so that awk can read the table.
 std::string SizeText(const Json& bytes) {
+  if (bytes == 0) return "";  // A Trainer on a shared disk reports no size.
   return absl::StrReplaceAll(FormatBytes(bytes.get<double>()), {{" ", ""}});
 }
 std::string EpochLine(const Json& epoch) {
-  return absl::StrFormat("%.2f", epoch.get<double>());
+  return epoch.is_null() ? "" : absl::StrFormat("%.2f", epoch.get<double>());
 }
 
 JsonColumn KeyColumn(const char* title, const char* key,
@@ -106,11 +109,16 @@ absl::StatusOr<ResourceList> JobPartsList::Look(JobClient& client,
     // Two may have the same name and time: only the whole tells them apart.
     listing.entries.push_back({name, document, document.dump(), ""});
   }
-  listing.table = [&part = part_, names, epoch = EpochTitle(jobs), found = std::move(found)](
-                      const std::vector<size_t>& places, bool) {
+  std::set<std::string> ddp_jobs;
+  for (const auto& job : jobs) {
+    if (RunsDdp(job)) ddp_jobs.insert(job.id());
+  }
+  listing.table = [&part = part_, names, ddp_jobs, epoch = EpochTitle(jobs),
+                   found = std::move(found)](const std::vector<size_t>& places, bool) {
     std::vector<Json> documents;
     for (const size_t place : places) {
       Json& document = documents.emplace_back(found[place]);
+      if (ddp_jobs.contains(document["job_id"].get<std::string>())) document["epoch"] = nullptr;
       document["job"] = names.at(document["job_id"].get<std::string>());
     }
     auto table = ColumnTable(part.columns(), documents);

@@ -48,6 +48,7 @@ class Submission {
   Submission(Session& session, const SubmissionOptions& options);
 
   JobClient& client() { return client_; }
+  Signals* signals() { return signals_.get(); }  // Null unless it stays with the job.
 
   // `done` is what people are told: "job/NAME submitted".
   ExitCode Submit(const JobSpec& spec, const std::string& done,

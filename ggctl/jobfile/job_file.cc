@@ -21,6 +21,7 @@
 #include "core/spec/validate.h"
 #include "core/status.h"
 #include "ggctl/jobfile/field_value.h"
+#include "ggctl/jobfile/folded_command.h"
 #include "ggctl/jobfile/text.h"
 #include "ggctl/jobfile/yaml_tree.h"
 
@@ -100,7 +101,8 @@ bool IsLaterAddition(absl::string_view path) {
          path == "spec.checkpoint.wait_seconds" || path == "spec.checkpoint.resume_job" ||
          path == "spec.script.archive" || path == "spec.script.mismatch" ||
          path == "spec.script.setup" || path == "spec.script.secrets" ||
-         path == "spec.workers.max_seconds" || path == "spec.workers.dedicated";
+         path == "spec.workers.max_seconds" || path == "spec.workers.dedicated" ||
+         path == "spec.checkpoint.save_wait_seconds" || path == "spec.script.use_step_timeout";
 }
 
 class Reader {
@@ -123,6 +125,9 @@ class Reader {
     for (const Override& override_ : input_.overrides) Apply(override_);
     FieldPaths given = Given();
     if (idle_overlap && !overridden_.contains(kOverlapPath)) given.erase(kOverlapPath);
+    // Without a command, a script's defaults would be missing, and cause further errors.
+    if (failed_.contains("spec.script.command")) file_.spec.script.command = {"invalid"};
+    KeepChosenStepTimeout(given);
     ApplyScriptDefaults(given, &file_.spec);
     PinChosenFields();
     InferChannels();
@@ -267,6 +272,7 @@ class Reader {
               FindPathField(field.path) != nullptr ? ", or write ~/ for the home directory" : ""));
       return;
     }
+    if (field.path == "spec.script.command") CheckFolds(field, node);
     if (!IsForWorkersShell(field.path) && !Expand(field, node)) return;
     ReadValue read = ReadFieldValue(field, node);
     for (ValueProblem& problem : read.problems) {
@@ -276,6 +282,15 @@ class Reader {
     absl::Status set = SetField(field, *std::move(read.value), &file_.spec);
     if (set.ok()) set = ResolvePath(field.path, input_.folder);
     if (!set.ok()) Add(node.position, field.path, std::string(set.message()), "");
+  }
+
+  void CheckFolds(const Field& field, const YamlNode& node) {
+    std::optional<Problem> problem = CheckFoldedCommand(node);
+    if (!problem.has_value()) return;
+    problem->path = std::string(field.path);
+    problem->source = input_.name;
+    if (problem->severity == Severity::kError) return AddError(*std::move(problem));
+    file_.warnings.push_back(*std::move(problem));
   }
 
   // Expands the variables in the values of `node`, not in its keys. False after an error.
@@ -352,6 +367,18 @@ class Reader {
     problem.message = std::string(status.message());
     problem.suggestion = HintFor(path);
     file_.errors.push_back(std::move(problem));
+  }
+
+  // A DDP program has a step timeout only if the user chose one. A printed job's default is no
+  // choice, and its use_step_timeout must not cancel a timeout that an option sets.
+  void KeepChosenStepTimeout(FieldPaths& given) const {
+    constexpr char kTimeoutPath[] = "spec.script.step_timeout_seconds";
+    constexpr char kUsePath[] = "spec.script.use_step_timeout";
+    if (overridden_.contains(kTimeoutPath)) {
+      if (!overridden_.contains(kUsePath)) given.erase(kUsePath);
+    } else if (IsPrinted() && HasDefault(file_.spec, *FindField(kTimeoutPath))) {
+      given.erase(kTimeoutPath);
+    }
   }
 
   // The coordinator sees only values, so tune_except tells it which of them the user chose. A printed

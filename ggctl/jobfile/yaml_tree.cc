@@ -13,6 +13,7 @@
 #include <sstream>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 
@@ -26,13 +27,52 @@ constexpr int kMaxEmptyDocuments = 8;
 constexpr size_t kMaxAliasBytes = 4 << 20;  // of all copies together
 
 size_t MemoryOf(const YamlNode& node) {
-  size_t bytes = sizeof(node) + node.text.size();
+  size_t bytes = sizeof(node) + node.text.size() + node.folds.size() * sizeof(size_t);
   for (const YamlNode& item : node.items) bytes += MemoryOf(item);
   return bytes;
 }
 
 bool IsMergeKey(const YamlNode& key) {
   return key.text == "<<" && !key.quoted;
+}
+
+// Removes the first word and the white space before it from `text`, and returns the word.
+absl::string_view NextSpacedWord(absl::string_view& text) {
+  text = absl::StripLeadingAsciiWhitespace(text);
+  const absl::string_view word = text.substr(0, text.find_first_of(" \t\r\n"));
+  text.remove_prefix(word.size());
+  return word;
+}
+
+// Returns YamlNode::folds for the scalar at the start of `source`. yaml-cpp does not report them,
+// so this walks through the words of both texts.
+std::vector<size_t> FindFolds(absl::string_view source, absl::string_view value) {
+  std::vector<size_t> folds;
+  if (!absl::StrContains(value, ' ')) return folds;
+  while (absl::StartsWith(source, "&") || absl::StartsWith(source, "!")) {
+    NextSpacedWord(source);
+    source = absl::StripLeadingAsciiWhitespace(source);
+  }
+  if (source.empty() || source[0] == '|') return folds;
+  if (source[0] == '>') {
+    source.remove_prefix(std::min(source.find('\n'), source.size()));
+  } else if (source[0] == '"' || source[0] == '\'') {
+    source.remove_prefix(1);
+  }
+  absl::string_view rest = value;
+  // An escape can put the texts out of step, which ends the search.
+  while (absl::EndsWith(NextSpacedWord(source), "\\") ==
+         absl::EndsWith(NextSpacedWord(rest), "\\")) {
+    const size_t gap = rest.find_first_not_of(" \t\r\n");
+    if (gap == absl::string_view::npos) break;
+    const bool had_break =
+        absl::StrContains(source.substr(0, source.find_first_not_of(" \t\r\n")), '\n');
+    const bool has_break = absl::StrContains(rest.substr(0, gap), '\n');
+    if (has_break && !had_break) break;
+    if (had_break && !has_break) folds.push_back(value.size() - rest.size() + gap);
+    rest.remove_prefix(gap);
+  }
+  return folds;
 }
 
 class TreeBuilder : public YAML::EventHandler {
@@ -88,6 +128,7 @@ class TreeBuilder : public YAML::EventHandler {
     YamlNode node = MakeNode(YamlNode::Kind::kScalar, mark);
     node.text = value;
     node.quoted = tag == "!";
+    node.folds = FindFolds(absl::ClippedSubstr(text_, static_cast<size_t>(mark.pos)), value);
     Add(std::move(node), anchor);
   }
   void OnSequenceStart(const YAML::Mark& mark, const std::string& tag, YAML::anchor_t anchor,

@@ -22,6 +22,7 @@ struct YamlNode {
   Position position;
   std::string text;             // kScalar
   bool quoted = false;          // kScalar: written in quotes or as a block
+  std::vector<size_t> folds;    // kScalar: offsets in `text` of lines that YAML joined by a space
   std::vector<YamlNode> items;  // kList: elements; kMap: key, value, key, value, ...
 };
 

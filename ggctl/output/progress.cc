@@ -11,11 +11,13 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "absl/time/clock.h"
 #include "core/checkpoint_left_out.h"
 #include "ggctl/exit_code.h"
 #include "ggctl/jobfile/text.h"
 #include "ggctl/output/cells.h"
 #include "ggctl/output/format.h"
+#include "ggctl/output/views/ddp_job.h"
 #include "ggctl/output/views/job_numbers.h"
 #include "ggctl/output/views/job_workers.h"
 #include "ggctl/output/views/script_job.h"
@@ -61,7 +63,10 @@ std::vector<std::string> ProgressFacts(const v1::Job& job) {
   facts.push_back(absl::StrCat("exposed communication ", Percent(ExposedRatio(p))));
   if (p.ring_wait_ratio() > 0)
     facts.push_back(absl::StrCat("sample ring wait ", Percent(p.ring_wait_ratio())));
-  if (!job.spec().script().ddp()) facts.push_back(absl::StrCat("ETA ", Eta(p)));
+  if (!RunsDdp(job) || (HasKnownLength(job) && p.eta_seconds() >= 0))
+    facts.push_back(absl::StrCat("ETA ", Eta(p)));
+  for (const auto& [name, value] : DdpFacts(job, absl::Now()))
+    facts.push_back(absl::StrCat(name, " ", value));
   return facts;
 }
 
@@ -107,7 +112,8 @@ bool Trains(v1::JobState state) {
 constexpr absl::string_view kUrgentReasons[] = {
     "ResumeChanged", "BadRecord",     "DataWarning",      "Straggler",     "StragglerRecovered",
     "NoWait",        "Rebalanced",    "LockStep",         "ExchangeTuned", "LinkBound",
-    "HybridGroups",  "ScriptWarning", "CheckpointFailed", "Restarted"};
+    "HybridGroups",  "ScriptWarning", "CheckpointFailed", "Restarted",     "SaveUnconfirmed",
+    "Stalled",       "NeverSaved",    "StartedOver",      "Resized",       "RestartPlanned"};
 
 // Those events of a job, each once.
 class UrgentEvents {
@@ -272,9 +278,10 @@ std::vector<std::string> RenderFrame(const v1::Job& job, const FrameStyle& style
   }
 
   const double share = job.state() == v1::JOB_STATE_SUCCEEDED ? 1 : Share(p);
-  const std::string numbers =
-      absl::StrCat("  ", absl::StrFormat("%3.0f%%", std::floor(share * 100)), "  ", EpochText(job),
-                   "  ", StepText(p));
+  std::vector<std::string> counts = {StepText(p)};
+  if (!RunsDdp(job)) counts.insert(counts.begin(), EpochText(job));
+  const std::string numbers = absl::StrCat(
+      "  ", absl::StrFormat("%3.0f%%", std::floor(share * 100)), "  ", absl::StrJoin(counts, "  "));
   const int cells = std::clamp(columns - static_cast<int>(numbers.size()) - 2, 4, 40);
   const std::string bar = ShareBar(share, cells, style.utf8);
   const int width = cells + (style.utf8 ? 0 : 2);
@@ -282,11 +289,11 @@ std::vector<std::string> RenderFrame(const v1::Job& job, const FrameStyle& style
   std::vector<std::string> rows =
       Flow(absl::StrCat(std::string(static_cast<size_t>(width), '#'),
                         absl::StrFormat("  %3.0f%%", std::floor(share * 100))),
-           {EpochText(job), StepText(p)}, columns);
+           counts, columns);
   rows[0] =
       Fit(absl::StrCat(bar, rows[0].substr(std::min(rows[0].size(), static_cast<size_t>(width)))),
           columns);
-  if (job.spec().script().ddp()) rows = {Fit(StepText(p), columns)};  // its length is not known
+  if (!HasKnownLength(job)) rows = {Fit(StepText(p), columns)};
   for (std::string& row : rows) lines.push_back(std::move(row));
   for (std::string& row : Flow("", ProgressFacts(job), columns)) lines.push_back(std::move(row));
   // Why it ended is told once, by whoever reports the outcome.
@@ -300,8 +307,8 @@ std::string RenderLine(const v1::Job& job) {
   const v1::JobProgress& p = job.progress();
   std::string line = absl::StrCat(job.spec().name(), ": ", StateName(job.state()));
   if (Trains(job.state()) && p.step() > 0) {
-    absl::StrAppend(&line, job.spec().script().ddp() ? "" : "  " + EpochText(job), "  ",
-                    StepText(p), "  ", absl::StrJoin(ProgressFacts(job), "  "));
+    absl::StrAppend(&line, RunsDdp(job) ? "" : "  " + EpochText(job), "  ", StepText(p), "  ",
+                    absl::StrJoin(ProgressFacts(job), "  "));
   }
   if (!job.reason().empty() && !IsFinal(job.state())) absl::StrAppend(&line, "  ", job.reason());
   return Fit(line, 4000);  // with room for all logged numbers

@@ -15,6 +15,7 @@
 #include "core/rdma_offer.h"
 #include "ggctl/exit_code.h"
 #include "ggctl/output/format.h"
+#include "ggctl/output/views/ddp_job.h"
 #include "ggctl/output/views/job_workers.h"
 #include "ggctl/output/views/script_job.h"
 #include "proto/json/brief_job.h"
@@ -59,6 +60,15 @@ std::string LoggedCell(const v1::JobProgress& progress) {
 std::string ThroughputCell(const v1::Job& job) {
   const double value = Throughput(job, job.progress().samples_per_second());
   return CountsSteps(job) ? StepRateText(value) + "(steps)" : absl::StrFormat("%.0f", value);
+}
+
+// Appends the cells of BITS, SAVED-STEP and LOST-STEPS.
+void AddDdpCells(const v1::Job& job, std::vector<std::string>& row) {
+  const v1::JobProgress& progress = job.progress();
+  const v1::Checkpoint* const save = LastKeptSave(job);
+  row.push_back(progress.bits() > 0 ? absl::StrCat(progress.bits()) : "");
+  row.push_back(save != nullptr && save->step() > 0 ? absl::StrCat(save->step()) : "");
+  row.push_back(progress.has_lost_steps() ? absl::StrCat(progress.lost_steps()) : "");
 }
 
 // No spaces in values, so that awk can read the table.
@@ -117,6 +127,8 @@ Rows JobTable(const std::vector<v1::Job>& jobs, bool wide) {
   // Last, so that it moves no other column when it appears in a watch.
   const bool scripts = std::ranges::any_of(jobs, RunsScript);
   if (scripts) head.emplace_back("LOGGED");
+  const bool has_ddp = std::ranges::any_of(jobs, RunsDdp);
+  if (has_ddp) head.insert(head.end(), {"BITS", "SAVED-STEP", "LOST-STEPS"});
   Rows rows = {head};
   for (const v1::Job& job : jobs) {
     const v1::JobProgress& p = job.progress();
@@ -126,9 +138,7 @@ Rows JobTable(const std::vector<v1::Job>& jobs, bool wide) {
         job.spec().name(),
         StateName(job.state()),
         absl::StrCat(CountMembers(job), "/", job.spec().workers().max()),
-        begun && !job.spec().script().ddp()
-            ? absl::StrFormat("%.1f/%d", p.epoch(), p.total_epochs())
-            : "",
+        begun && !RunsDdp(job) ? absl::StrFormat("%.1f/%d", p.epoch(), p.total_epochs()) : "",
         begun
             ? absl::StrCat(p.step(), p.total_steps() > 0 ? absl::StrCat("/", p.total_steps()) : "")
             : "",
@@ -137,9 +147,10 @@ Rows JobTable(const std::vector<v1::Job>& jobs, bool wide) {
     if (wide) {
       row.insert(
           row.end(),
-          {job.spec().script().ddp() ? "ddp" : job.spec().exchange().algorithm(),
-           job.spec().exchange().schedule(), job.spec().exchange().payload(),
-           begun ? ThroughputCell(job) : "", begun ? Percent(ExposedRatio(p)) : "",
+          {RunsDdp(job) ? "ddp" : job.spec().exchange().algorithm(),
+           RunsDdp(job) ? "" : job.spec().exchange().schedule(),
+           RunsDdp(job) ? "" : job.spec().exchange().payload(), begun ? ThroughputCell(job) : "",
+           begun ? Percent(ExposedRatio(p)) : "",
            begun && !RunsScript(job) ? Percent(p.ring_wait_ratio()) : "",
            begun && p.eta_seconds() >= 0 && !IsFinal(job.state()) ? ShortDuration(p.eta_seconds())
                                                                   : "",
@@ -147,6 +158,7 @@ Rows JobTable(const std::vector<v1::Job>& jobs, bool wide) {
     }
     row.push_back(Age(job.has_created(), job.created()));
     if (scripts) row.push_back(LoggedCell(p));
+    if (has_ddp) AddDdpCells(job, row);
     rows.push_back(std::move(row));
   }
   return rows;
@@ -208,8 +220,8 @@ Rows MemberTable(const v1::Job& job, bool wide) {
                                     OneWord(w.transport())};
     if (wide) {
       row.insert(row.end(),
-                 {absl::StrFormat("%.1f", w.epoch()), w.host(), Topology(w), absl::StrCat(w.pid()),
-                  ShortAddress(w.address()), Rdma(w), OneWord(w.device()),
+                 {RunsDdp(job) ? "" : absl::StrFormat("%.1f", w.epoch()), w.host(), Topology(w),
+                  absl::StrCat(w.pid()), ShortAddress(w.address()), Rdma(w), OneWord(w.device()),
                   w.has_last_heartbeat() ? Age(true, w.last_heartbeat()) : ""});
     }
     row.push_back(w.reason());

@@ -16,6 +16,7 @@
 #include "ggctl/output/format.h"
 #include "ggctl/output/progress.h"
 #include "ggctl/output/tables.h"
+#include "ggctl/output/views/ddp_job.h"
 #include "ggctl/output/views/job_numbers.h"
 #include "ggctl/output/views/partner_text.h"
 #include "ggctl/output/views/script_job.h"
@@ -133,7 +134,8 @@ std::vector<std::string> Curves(const v1::Job& job, const v1::JobHistory& histor
 }
 
 // Of the last point at which somebody told it.
-std::vector<std::string> StepBars(const v1::JobHistory& history, const TopStyle& style) {
+std::vector<std::string> StepBars(const v1::Job& job, const v1::JobHistory& history,
+                                  const TopStyle& style) {
   std::vector<StepParts> parts = StepPartsOf(history);
   while (!parts.empty() && std::isnan(parts.back().compute)) parts.pop_back();
   if (parts.empty()) return {};
@@ -144,6 +146,8 @@ std::vector<std::string> StepBars(const v1::JobHistory& history, const TopStyle&
   for (const auto& [name, seconds] :
        {std::pair{"computing", last.compute}, std::pair{"samples", last.data},
         std::pair{"waiting", last.wait}}) {
+    // A DDP program does not report the time in which it loads data.
+    if (RunsDdp(job) && absl::string_view(name) == "samples") continue;
     const double share = whole > 0 ? seconds / whole : 0;
     lines.push_back(
         Named(name,
@@ -283,8 +287,10 @@ std::vector<std::string> TopScreen::DrawJobs(const TopStyle& style) const {
     return {Fit("No jobs are running or waiting. `ggctl get jobs` lists finished jobs.",
                 style.width - 1)};
   const std::string epoch = EpochTitle(jobs);
-  std::vector<absl::string_view> titles = {"NAME",     "STATE",     "WORKERS", epoch,     "LOSS",
-                                           "ACCURACY", "SAMPLES/S", "ETA",     "EXPOSED", "LOGGED"};
+  std::vector<absl::string_view> titles = {
+      "NAME", "STATE",   "WORKERS", epoch,  "LOSS",       "ACCURACY",  "SAMPLES/S",
+      "ETA",  "EXPOSED", "LOGGED",  "BITS", "SAVED-STEP", "LOST-STEPS"};
+  if (std::ranges::all_of(jobs, RunsDdp)) std::ranges::replace(titles, epoch, "STEP");
   if (std::ranges::all_of(jobs, RunsScript)) std::erase(titles, "ACCURACY");
   const std::vector<std::string> table =
       FittingTable(JobTable(jobs, /*wide=*/true), titles, style.width - 3);
@@ -321,7 +327,7 @@ std::vector<std::string> TopScreen::DrawJob(const TopStyle& style) const {
   if (RunsScript(job))
     lines.push_back(Named("command", ScriptCommandText(job.spec().script().command()), style));
   Append(Curves(job, data_.history, style), &lines);
-  Append(StepBars(data_.history, style), &lines);
+  Append(StepBars(job, data_.history, style), &lines);
   if (const double share = job.progress().evaluation_ratio(); share > 0) {
     lines.push_back(Named("evaluation", Percent(share) + " of the time, outside the steps", style));
   }
@@ -333,7 +339,7 @@ std::vector<std::string> TopScreen::DrawJob(const TopStyle& style) const {
         absl::StrCat("the ", job.workers_size(), " unhealthy or slowest; all: ggctl describe job ",
                      job.spec().name(), " --all"),
         style));
-  } else if (job.state() == v1::JOB_STATE_RUNNING) {
+  } else if (job.state() == v1::JOB_STATE_RUNNING && !RunsDdp(job)) {
     Append(NamedLines("partners", PartnersNow(job, style.utf8), style), &lines);
   }
   if (job.workers_size() > 0) {

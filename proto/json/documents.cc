@@ -81,6 +81,8 @@ Json ProgressToJson(const v1::JobProgress& p) {
           {"last_updated", TimeToJson(p.has_last_updated(), p.last_updated())},
           {"regression", p.regression()},
           {"evaluation_ratio", NumberToJson(p.evaluation_ratio())},
+          {"bits", p.bits() == 0 ? Json(nullptr) : Json(p.bits())},
+          {"lost_steps", p.has_lost_steps() ? Json(p.lost_steps()) : Json(nullptr)},
           {"curve", CurveToJson(p)}};
 }
 

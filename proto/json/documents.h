@@ -34,7 +34,8 @@ nlohmann::ordered_json CurveToJson(const gossipgrad::v1::JobProgress& progress);
 
 // {"job_id", "points": [{time, step, epoch, loss, ...}], "workers": [{worker_id, step_seconds: [...], ...}],
 // "workers_left_out"}: keys as the fields of the messages.
-nlohmann::ordered_json HistoryToJson(const gossipgrad::v1::JobHistory& history);
+nlohmann::ordered_json HistoryToJson(const gossipgrad::v1::JobHistory& history,
+                                     const gossipgrad::v1::JobProgress& progress);
 
 }  // namespace gg
 

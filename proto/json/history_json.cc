@@ -47,9 +47,9 @@ Json SecondsToJson(const google::protobuf::RepeatedField<float>& series) {
 
 }  // namespace
 
-Json HistoryToJson(const v1::JobHistory& history) {
+Json HistoryToJson(const v1::JobHistory& history, const v1::JobProgress& progress) {
   Json points = Json::array(), workers = Json::array();
-  const std::vector<uint64_t> steps_run = StepsRun(history);
+  const std::vector<uint64_t> steps_run = StepsRun(history, progress);
   for (const v1::HistoryPoint& point : history.points())
     points.push_back(WithLogged(point, HistoryPointToJson(point, steps_run[points.size()])));
   for (const v1::WorkerTrack& track : history.workers()) {

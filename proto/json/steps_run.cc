@@ -30,13 +30,14 @@ double MeanEpochLength(const v1::HistoryPoint& point) {
 }
 
 // Epochs may differ in length, so they measure the distance only where step numbers cannot.
-CountedPoint CountFrom(const CountedPoint& previous, const v1::HistoryPoint& point) {
+CountedPoint CountFrom(const CountedPoint& previous, const v1::HistoryPoint& point,
+                       bool starts_from_zero) {
   const v1::HistoryPoint& from = *previous.point;
   int unsettled =
       point.workers() == from.workers() ? previous.unsettled_points : kPointsUntilRenumbered;
   double steps = static_cast<double>(point.step()) - static_cast<double>(from.step());
-  // A DDP program has no epochs, and each of its starts counts from 0.
-  if (point.epoch() == 0 && point.first_view() != from.first_view())
+  // A DDP program has no epochs, and may count each of its starts from 0.
+  if (starts_from_zero && point.epoch() == 0 && point.first_view() != from.first_view())
     steps = static_cast<double>(point.step());
   if (unsettled > 0 && HasEpochLength(from) && HasEpochLength(point)) {
     const double epochs = point.epoch() - from.epoch();
@@ -48,13 +49,14 @@ CountedPoint CountFrom(const CountedPoint& previous, const v1::HistoryPoint& poi
 
 }  // namespace
 
-std::vector<uint64_t> StepsRun(const v1::JobHistory& history) {
+std::vector<uint64_t> StepsRun(const v1::JobHistory& history, const v1::JobProgress& progress) {
   std::vector<uint64_t> counts;
   std::vector<CountedPoint> lineage;  // These are the points that no restart has discarded.
   for (const v1::HistoryPoint& point : history.points()) {
     while (!lineage.empty() && lineage.back().point->epoch() > point.epoch()) lineage.pop_back();
-    lineage.push_back(lineage.empty() ? CountedPoint{&point, static_cast<double>(point.step())}
-                                      : CountFrom(lineage.back(), point));
+    lineage.push_back(lineage.empty()
+                          ? CountedPoint{&point, static_cast<double>(point.step())}
+                          : CountFrom(lineage.back(), point, !progress.has_lost_steps()));
     const double steps = lineage.back().steps_run;
     counts.push_back(steps > 0 ? static_cast<uint64_t>(std::min(steps, kMaxStepsRun)) : 0);
   }

@@ -15,10 +15,11 @@ namespace gg {
 
 // Returns, for each point, how many steps have led to its model. That equals the point's step until
 // the job changes its size. Steps that a restart has discarded do not count, except in a DDP
-// program, which does not tell where it resumes.
+// program that does not tell where it resumes, whose `progress` has no lost_steps.
 // A history does not say when in an interval the size changed. Such an interval counts as run by
 // the larger job, which needs fewer steps.
-std::vector<uint64_t> StepsRun(const gossipgrad::v1::JobHistory& history);
+std::vector<uint64_t> StepsRun(const gossipgrad::v1::JobHistory& history,
+                               const gossipgrad::v1::JobProgress& progress);
 
 }  // namespace gg
 

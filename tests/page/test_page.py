@@ -62,6 +62,30 @@ class Views(PageTest):
         expect(page.locator(".progress").get_by_text("Round").first).to_be_visible()
         expect(page.locator(".choice").filter(has_text="step")).to_contain_text("round")
 
+    def test_a_ddp_job_shows_only_what_is_known(self):
+        job = self.cluster.add_job("plain", like=JOB)
+        job["spec"] = {"script": {"command": ["python", "train.py"], "ddp": True}, "workers": job["spec"]["workers"]}
+        status = job["status"]
+        status["progress"].update(step=108, total_steps=None, percent=None, eta_seconds=None, bits=4, lost_steps=7)
+        save = {"name": "a", "step": 80, "replicas": 2, "workers": 2, "bytes": 1, "time": status["started"]}
+        status.update(events=[], checkpoints=[save, save | {"name": "b", "step": 100, "replicas": 1}])
+        status["workers"] = [worker for worker in status["workers"] if not worker["reason"]]
+        page = self.open_job("plain")
+        expect(chart_of(page, "Waiting")).to_be_visible()
+        self.assertNotRegex(page.locator("main").inner_text(), r"(?i)epoch|partner|\bETA\b")
+        for name, value in {"Gradients": "4 bits", "Last save": "step 80", "Steps lost": "7"}.items():
+            expect(tile_of(page, name).first).to_have_text(value)
+        expect(page.locator(".bar-row")).to_be_hidden()
+        self.show(page, "#/jobs")
+        expect(page.get_by_role("row", name="plain")).to_contain_text("step 108")
+        expect(page.get_by_role("row", name="plain").locator("progress")).to_be_hidden()
+        # A Trainer reports more.
+        status["progress"].update(total_steps=216, percent=50, eta_seconds=42, logged={"loss": 1.5})
+        self.show(page, "#/jobs/plain")
+        expect(page.locator(".bar-row")).to_be_visible()
+        expect(page.locator(".progress .facts")).to_have_text("Step108/216ETA42s")
+        expect(tile_of(page, "loss").first).to_have_text("1.5")
+
     def test_script_job(self):
         job = self.cluster.add_job("gpt", like=JOB)
         job["spec"] = {"script": {"command": ["python", "train.py", "--note", "<b>it's</b>"], "env": {"HF_TOKEN": "secret"}},

@@ -3,6 +3,7 @@
 // The curves of a job: one cursor and one axis for all of them.
 
 import {Chart} from './chart.js';
+import {runsDdp} from './ddp.js';
 import {h, newId, setText, show} from './dom.js';
 import {byName, count, exposed, fixed, percent, plain, shortTime, thousands} from './format.js';
 import {AXES} from './scale.js';
@@ -45,9 +46,10 @@ function scriptCharts(job, names, points) {
     series: [{y: loggedKey(name), ...(name === 'loss' ? {low: 'loss_min', high: 'loss_max'} : {flat: isSparse(name)})}]}));
   const changes = {
     samples_per_second: countsSteps(job) && {title: 'Steps per second', explain: 'Mean over the workers', series: [{y: 'steps_per_second'}]},
-    exposed: {explain: 'Share of step time spent waiting for partners', series: [{y: 'exposed'}]},
+    exposed: {explain: `Share of step time spent waiting for ${runsDdp(job) ? 'other ranks' : 'partners'}`, series: [{y: 'exposed'}]},
   };
-  const shared = CHARTS.filter(({series}) => !['loss', 'test_loss', 'test_accuracy'].includes(series[0].y));
+  const unknown = ['loss', 'test_loss', 'test_accuracy', ...(runsDdp(job) ? ['distance_median', 'staleness_steps'] : [])];
+  const shared = CHARTS.filter(({series}) => !unknown.includes(series[0].y));
   return [...logged, ...shared.map((chart) => ({...chart, ...changes[chart.series[0].y]}))];
 }
 
@@ -66,8 +68,10 @@ const COLUMNS = [
 
 function scriptColumns(job, names) {
   const number = (title, value) => ({title, value, text: (point) => plain(value(point), 5), number: true});
-  const [step, epoch, ...others] = COLUMNS.filter(({title}) => !['Training loss', 'Ring wait', countsSteps(job) && 'Samples/s'].includes(title));
-  return [step, {...epoch, title: epochTitle(job)}, ...names.map((name) => number(name, (point) => loggedValue(point, name))),
+  const unknown = ['Training loss', 'Ring wait', countsSteps(job) && 'Samples/s', runsDdp(job) && 'Distance'];
+  const [step, epoch, ...others] = COLUMNS.filter(({title}) => !unknown.includes(title));
+  return [step, ...(runsDdp(job) ? [] : [{...epoch, title: epochTitle(job)}]),
+    ...names.map((name) => number(name, (point) => loggedValue(point, name))),
     ...(countsSteps(job) ? [number('Steps/s', stepRate)] : []), ...others];
 }
 
@@ -101,10 +105,11 @@ function forwards(history, axis) {
 const wasStopped = (before, after) => before.first_view > 0 && before.first_view !== after.first_view;
 
 /** Explains why the step axis ends elsewhere than the job's step number, if it does. */
-function renumberingNote({step, steps_run: stepsRun}) {
+function renumberingNote({step, steps_run: stepsRun}, job) {
   if (step === stepsRun) return '';
   return ` The curves count the ${count(stepsRun, 'step')} that ran. ` +
-    'Other step numbers, and the total, are rescaled when the number of workers changes.';
+    (runsDdp(job) ? 'Other step numbers begin again at each restart.' :
+      'Other step numbers, and the total, are rescaled when the number of workers changes.');
 }
 
 export class JobCharts {
@@ -176,6 +181,7 @@ export class JobCharts {
     const drawn = points.length > 0;
     const epoch = epochTitle(job).toLowerCase();
     setText(this.choice.querySelector('[value=epoch] + span'), epoch);
+    show(this.choice.querySelector('[value=epoch]').parentElement, !runsDdp(job));
     this.axisName = this.axis === 'epoch' ? epoch : this.axis;
     const breaks = x.filter((_, i) => this.axis === 'time' && i > 0 && wasStopped(points[i - 1], points[i]));
     const axis = {x, against: this.axisName, breaks};
@@ -192,7 +198,7 @@ export class JobCharts {
     if (!this.heat.element.hidden) this.heat.update({...stragglerChart(this.shown, job), ...axis});
     show(this.choice, drawn);
     show(this.details, drawn);
-    setText(this.note, drawn ? HOW_TO_READ + renumberingNote(points.at(-1)) : otherwise);
+    setText(this.note, drawn ? HOW_TO_READ + renumberingNote(points.at(-1), job) : otherwise);
     this.fillTable();
   }
 

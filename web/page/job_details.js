@@ -2,6 +2,7 @@
 //
 // The lower part of a job's page: its outcome, what happened, its checkpoints.
 
+import {runsDdp} from './ddp.js';
 import {h, keepChildren, setText, show} from './dom.js';
 import {bytes, duration, fixed, percent, secondsSince, thousands} from './format.js';
 import {Facts} from './job_summary.js';
@@ -50,9 +51,11 @@ export class Outcome {
     this.facts.update([
       ...(runsScript(job) ? [] : evaluation),
       ['Training time', duration(result.train_seconds), 'Time of the slowest worker', 'without evaluation'],
-      ['Sent per step', bytes(result.sent_bytes_per_step), 'Exchange traffic per worker'],
-      ['Messages per step', fixed(result.messages_per_step, 1), 'Exchange traffic per worker'],
-      ['Skipped exchanges', thousands(result.skipped_exchanges), 'Total over all workers'],
+      // Workers do not see the traffic of torch's own all-reduce.
+      ...(runsDdp(job) && !result.sent_bytes_per_step ? [] : [
+        ['Sent per step', bytes(result.sent_bytes_per_step), 'Exchange traffic per worker'],
+        ['Messages per step', fixed(result.messages_per_step, 1), 'Exchange traffic per worker']]),
+      ...(runsDdp(job) ? [] : [['Skipped exchanges', thousands(result.skipped_exchanges), 'Total over all workers']]),
       ['Parameters', thousands(result.parameter_count)]]);
     const phases = Object.entries(result.phase_seconds);
     const sum = phases.reduce((total, [, seconds]) => total + seconds, 0);
@@ -108,7 +111,7 @@ export class Checkpoints {
         {title: 'Stored', value: checkpointNote},
         {title: 'Step', value: ({step}) => step, text: ({step}) => thousands(step), number: true},
         {title: 'Replicas', value: ({replicas}) => replicas, text: ({replicas, workers}) => `${replicas}/${workers}`, number: true},
-        {title: 'Size', value: (checkpoint) => checkpoint.bytes, text: (checkpoint) => bytes(checkpoint.bytes), number: true},
+        {title: 'Size', value: (checkpoint) => checkpoint.bytes, text: (checkpoint) => bytes(checkpoint.bytes || null), number: true},
         {title: 'Age', value: ({time}) => secondsSince(time), text: ({time}) => duration(secondsSince(time)), number: true}]});
     this.element = h('section', {class: 'card', hidden: true, 'aria-label': 'Checkpoints'}, h('h2', {}, 'Checkpoints'), this.table.element);
   }

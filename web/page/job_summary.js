@@ -2,6 +2,7 @@
 //
 // The top of a job's page: its state, why it waits, how far it is, its newest numbers.
 
+import {ddpFacts, hasKnownLength, runsDdp} from './ddp.js';
 import {h, keepChildren, set, setText, show} from './dom.js';
 import {count, duration, epochs, exposed, fixed, percent, plain, secondsSince, steps} from './format.js';
 import {countMembers, drawBar, drawState, isOver, percentDone, trains} from './job_state.js';
@@ -49,10 +50,11 @@ function noticeOf(job, server) {
 function progressFacts(job) {
   const {progress} = job.status;
   const eta = duration(progress.eta_seconds);
+  const hasEta = trains(job) && hasKnownLength(job) && progress.eta_seconds !== null;
   return [
-    [epochTitle(job), epochs(progress)],
+    ...(runsDdp(job) ? [] : [[epochTitle(job), epochs(progress)]]),
     ['Step', steps(progress), 'Steps done by the slowest worker'],
-    ...(trains(job) ? [['ETA', percentDone(job) < STABLE_PERCENT ? `~${eta}` : eta, 'Estimated time remaining']] : []),
+    ...(hasEta ? [['ETA', percentDone(job) < STABLE_PERCENT ? `~${eta}` : eta, 'Estimated time remaining']] : []),
   ];
 }
 
@@ -77,6 +79,7 @@ function newestNumbers(job) {
     ['Exposed communication', percent(exposed(run)), 'Share of step time spent waiting for partners', 'whole run'],
     ...(runsScript(job) ? [] :
       [['Sample ring wait', percent(run.ring_wait_ratio), 'Share of step time spent waiting for samples from a neighbour', 'whole run']]),
+    ...ddpFacts(job),
     ['Workers', `${countMembers(job)}/${job.spec.workers.max}`],
   ];
 }
@@ -92,11 +95,12 @@ export class JobSummary {
     this.notice = h('section', {class: 'card notice', hidden: true, 'aria-label': 'Why'}, this.noticeTitle, this.noticeText, this.noticeCommand);
     this.bar = h('div', {class: 'bar'});
     this.percent = h('span', {class: 'percent'});
+    this.barRow = h('div', {class: 'bar-row'}, this.percent, this.bar);
     this.facts = new Facts('facts');
     this.stalled = h('p', {class: 'stalled', hidden: true});
     this.numbers = new Facts('tiles');
     this.progress = h('section', {class: 'card progress', hidden: true, 'aria-label': 'Progress'},
-      h('div', {class: 'bar-row'}, this.percent, this.bar), this.facts.element, this.stalled, this.numbers.element);
+      this.barRow, this.facts.element, this.stalled, this.numbers.element);
     this.element = h('div', {}, h('div', {class: 'title'}, this.heading, this.state), this.subtitle, this.notice, this.progress);
     this.advanced = {step: null, at: 0};
   }
@@ -107,13 +111,18 @@ export class JobSummary {
     setText(this.subtitle, subtitleOf(job));
     this.updateNotice(noticeOf(job, server));
     const begun = (job.status.progress?.step ?? 0) > 0;
-    show(this.progress, begun);
-    if (!begun) return;
+    // A DDP program that waits for its restart has no step, but it has a save.
+    show(this.progress, begun || ddpFacts(job).length > 0);
+    show(this.barRow, begun && hasKnownLength(job));
+    this.facts.update(begun ? progressFacts(job) : []);
+    this.numbers.update(begun ? newestNumbers(job) : ddpFacts(job));
+    if (!begun) {
+      show(this.stalled, false);
+      return;
+    }
     drawBar(this.bar, job, 'Progress');
     const done = percentDone(job);
     setText(this.percent, done === null ? '' : `${Math.floor(done)}%`);
-    this.facts.update(progressFacts(job));
-    this.numbers.update(newestNumbers(job));
     this.updateStalled(job);
   }
 

@@ -3,6 +3,7 @@
 // #/jobs/NAME: one job.
 
 import {ask, jobPath} from './api.js';
+import {runsDdp} from './ddp.js';
 import {h, setText, show} from './dom.js';
 import {JobCharts} from './job_charts.js';
 import {Checkpoints, Events, Outcome} from './job_details.js';
@@ -22,6 +23,15 @@ const HISTORY_MS = 3000;
 const LARGE_HISTORY_MS = 15000;  // with all 64 workers that it can have, a history may exceed a megabyte
 // A long history of many workers takes a while to make and to send: no more than a tenth of the time goes into it.
 const HISTORY_SHARE = 0.1;
+
+/** Lists the columns of the workers' table that say nothing about this job. */
+function idleColumns(job) {
+  const names = [countsSteps(job) ? 'speed' : 'steps'];
+  if (runsScript(job)) names.push('ring');
+  if (runsDdp(job)) names.push('skipped');
+  if (runsDdp(job) && job.status.workers.every(({loss}) => loss === null)) names.push('loss');
+  return workerColumns(...names);
+}
 
 export class JobView {
   constructor(name, refreshNow) {
@@ -73,7 +83,7 @@ export class JobView {
     const total = this.pager.updateFrom(job.worker_counts, job.status.workers);
     show(this.members, total > 0);
     setText(this.states, total > job.status.workers.length ? ` ${statesText(job.worker_counts.states)}.` : '');
-    this.workers.update(job.status.workers, workerColumns(countsSteps(job) ? 'speed' : 'steps', ...(runsScript(job) ? ['ring'] : [])));
+    this.workers.update(job.status.workers, idleColumns(job));
     this.placeLog(job);
     this.outcome.update(job);
     this.events.update(job.status.events);
@@ -106,7 +116,7 @@ export class JobView {
   }
 
   async refreshPartners(path, job, signal) {
-    const shown = countMembers(job) > 0 && !isOver(job);
+    const shown = countMembers(job) > 0 && !isOver(job) && !runsDdp(job);
     show(this.partners.element, shown);
     if (!shown || !this.partners.wantsMore) return;
     const steps = stepsToShow(countMembers(job));

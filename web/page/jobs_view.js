@@ -3,8 +3,9 @@
 // #/jobs: all jobs, those that are not over first.
 
 import {get} from './api.js';
+import {hasKnownLength, runsDdp} from './ddp.js';
 import {h, set, setText, show} from './dom.js';
-import {count, duration, epochs, fixed, percent, plain, secondsSince, thousands} from './format.js';
+import {count, duration, epochs, fixed, percent, plain, secondsSince, steps, thousands} from './format.js';
 import {accuracyOf, countMembers, drawBar, drawState, isOver, percentDone, trains} from './job_state.js';
 import {algorithmOf, countsSteps, epochTitle, loggedNames, loggedValue, runsScript, throughputText, workloadOf} from './script.js';
 import {Table} from './table.js';
@@ -34,11 +35,17 @@ function drawName(cell, {job, address}) {
   setText(below, `${shown.join('')}, ${algorithmOf(job)}`);
 }
 
+function positionOf(job) {
+  const {progress} = job.status;
+  return runsDdp(job) ? `step ${steps(progress)}` : `${epochTitle(job).toLowerCase()} ${epochs(progress)}`;
+}
+
 function drawProgress(cell, {job}) {
   drawBar(cell, job, `Progress of ${job.metadata.name}`);
+  show(cell.firstElementChild, hasKnownLength(job));
   const text = cell.children[1] ?? cell.appendChild(h('span', {class: 'below'}));
   const done = percentDone(job);
-  setText(text, !begun(job) ? job.status.reason : `${done === null ? '' : `${Math.floor(done)}%, `}${epochTitle(job).toLowerCase()} ${epochs(job.status.progress)}`);
+  setText(text, !begun(job) ? job.status.reason : `${done === null ? '' : `${Math.floor(done)}%, `}${positionOf(job)}`);
 }
 
 const progressOf = (row) => row.job.status.progress;
@@ -58,7 +65,7 @@ const COLUMNS = [
   {title: 'State', value: ({job}) => job.status.state, draw: (cell, {job}) => drawState(cell, job.status.state)},
   {title: 'Progress', value: ({job}) => percentDone(job), draw: drawProgress, number: true},
   {title: 'ETA', explain: 'Estimated time remaining', value: (row) => (trains(row.job) ? progressOf(row)?.eta_seconds : null),
-    text: (row) => (trains(row.job) ? duration(progressOf(row)?.eta_seconds) : ''), number: true},
+    text: (row) => (trains(row.job) && hasKnownLength(row.job) ? duration(progressOf(row)?.eta_seconds) : ''), number: true},
   {title: 'Accuracy', explain: 'On the test set', value: ({job}) => accuracyOf(job), text: ({job}) => percent(accuracyOf(job)), number: true},
   {title: 'Logged', explain: 'Newest numbers of a script', value: loggedText, words: true, optional: true},
   {title: 'Training loss', value: (row) => (begun(row.job) ? progressOf(row).loss : null),

@@ -2,6 +2,7 @@
 //
 // What a script job shows in place of model, data and accuracy, as ggctl/output/views/script_job.h does.
 
+import {runsDdp} from './ddp.js';
 import {plain, thousands} from './format.js';
 import {countMembers} from './job_state.js';
 
@@ -43,4 +44,4 @@ export function throughputText(job, samplesPerSecond) {
 }
 
 // An unchanged DDP program averages its gradients itself, whatever its job's fields say.
-export const algorithmOf = (job) => (job.spec.script?.ddp ? 'ddp' : job.spec.exchange.algorithm);
+export const algorithmOf = (job) => (runsDdp(job) ? 'ddp' : job.spec.exchange.algorithm);

@@ -8,6 +8,7 @@
 #include "ggctl/output/format.h"
 #include "ggctl/output/job_json.h"
 #include "ggctl/output/output.h"
+#include "ggctl/output/views/ddp_job.h"
 
 namespace gg {
 
@@ -44,9 +45,12 @@ Action AddDrain(CLI::App& app) {
     } else {
       session.PrintLine(absl::StrCat(shown, " drained"));
       if (!worker->job().empty()) {
+        const auto job = client.GetBrief(worker->job());
+        const std::string when = job.ok() && RunsDdp(*job)
+                                     ? "when the program stops: " + WhenDdpStops(*job)
+                                     : "as soon as the job can continue without it";
         session.Hint(
-            absl::StrCat("It leaves job/", worker->job(),
-                         " as soon as the job can continue without it; see `ggctl get workers`."));
+            absl::StrCat("It leaves job/", worker->job(), " ", when, "; see `ggctl get workers`."));
       }
     }
     return ExitCode::kOk;

@@ -13,9 +13,9 @@
 #include "absl/strings/str_join.h"
 #include "core/checkpoint_id.h"
 #include "core/status.h"
-#include "files/archive.h"
-#include "files/checkpoint_parts.h"
+#include "ggctl/client/delivery.h"
 #include "ggctl/client/job_parts.h"
+#include "ggctl/client/program_saves.h"
 #include "ggctl/client/transfers.h"
 #include "ggctl/cluster/temp_folder.h"
 #include "ggctl/commands/job_option.h"
@@ -26,6 +26,7 @@
 #include "ggctl/output/format.h"
 #include "ggctl/output/out_file.h"
 #include "ggctl/output/shell_word.h"
+#include "ggctl/output/views/ddp_job.h"
 #include "model/file.h"
 #include "model/onnx/reader.h"
 #include "proto/codec/job_spec_codec.h"
@@ -43,6 +44,7 @@ struct CheckpointOptions {
   std::string format;
   std::optional<int> replica;
   ModelRequest network;
+  bool unconfirmed = false;
 };
 
 // "./x" and "/x/y" are folders, "job/x" and "x" are jobs; a copied checkpoint here is a folder too.
@@ -67,10 +69,12 @@ std::string WhereElse(const v1::Job& job, const std::string& folder) {
 }
 
 // The checkpoint that the options name. `*job` stays empty where a folder is named.
-absl::StatusOr<FoundCheckpoint> Locate(JobClient* client, const CheckpointOptions& options,
-                                       v1::Job* job) {
+absl::StatusOr<FoundCheckpoint> Locate(Session& session, JobClient* client,
+                                       const CheckpointOptions& options, v1::Job* job) {
   if (IsFolder(options.job)) return FindCheckpoint(options.job, options.checkpoint);
-  GG_ASSIGN_OR_RETURN(*job, client->Get(BareName(options.job)));
+  GG_ASSIGN_OR_RETURN(v1::Job named, client->Get(BareName(options.job)));
+  GG_RETURN_IF_ERROR(AwaitDeliveryForPull(session, *client, named));
+  *job = std::move(named);
   GG_ASSIGN_OR_RETURN(const std::string folder, RunFolderOf(*job));
   absl::StatusOr<FoundCheckpoint> found = FindCheckpoint(folder, options.checkpoint);
   if (!absl::IsFailedPrecondition(found.status())) return found;
@@ -113,42 +117,18 @@ ExitCode FailToLocate(Session& session, JobClient* client, const CheckpointOptio
   return no_job ? session.FailForJob(client, BareName(options.job), status) : session.Fail(status);
 }
 
-bool KeepsProgramFiles(const v1::Job& job) {
-  return job.spec().script().ddp() && !job.spec().checkpoint().folder().empty();
-}
-
-absl::Status PullProgramFiles(Session& session, const JobClient& client, const v1::Job& job,
-                              const CheckpointOptions& options) {
-  FileClient files(TransferOptions(session, client));
-  GG_ASSIGN_OR_RETURN(const std::vector<Artifact> artifacts, files.List(job.id()));
-  const std::vector<Artifact> parts = NewestWholeParts(artifacts);
-  if (parts.empty())
-    return absl::FailedPreconditionError("the coordinator has no checkpoint of job/" +
-                                         job.spec().name());
-  const std::string name = NameOf(ParsePartName(parts[0].name())->id);
-  if (!options.checkpoint.empty() && options.checkpoint != name)
-    return absl::FailedPreconditionError("the coordinator has only the newest one, " + name);
-  const std::string place = std::filesystem::path(options.out) / name;
-  if (std::error_code ignored; std::filesystem::exists(place, ignored))
-    return absl::FailedPreconditionError(place + " exists: remove it, or choose another --out");
-  GG_RETURN_IF_ERROR(model::MakeFolder(options.out));
-  GG_ASSIGN_OR_RETURN(const auto downloads, TempFolder::Make(options.out));
-  GG_ASSIGN_OR_RETURN(const auto archives, DownloadParts(files, parts, downloads->path()));
-  GG_RETURN_IF_ERROR(model::MakeFolder(place));
-  for (const std::filesystem::path& archive : archives)
-    GG_RETURN_IF_ERROR(UnpackArchive(archive, place, ArchiveKind::kCopy));
-  session.PrintLine("Downloaded the program's files to " + place);
-  return absl::OkStatus();
-}
-
 ExitCode PullCheckpoint(Session& session, const CheckpointOptions& options) {
   JobClient client = session.Client();
   v1::Job job;
-  const auto found = Locate(&client, options, &job);
-  if (KeepsProgramFiles(job)) {
-    const absl::Status pulled = PullProgramFiles(session, client, job, options);
+  const auto found = Locate(session, &client, options, &job);
+  if (RunsDdp(job)) {
+    const absl::Status pulled = PullProgramSave(
+        session, client, job, {options.checkpoint, options.unconfirmed}, options.out);
     return pulled.ok() ? ExitCode::kOk : session.Fail(pulled);
   }
+  if (options.unconfirmed && (IsFolder(options.job) || !job.id().empty()))
+    return session.Fail(ExitCode::kUsage,
+                        "--unconfirmed needs a job that was submitted with --ddp");
   if (const auto upload = FindUpload(session, client, job, options, found);
       upload.has_value() && upload->name() != kModelArtifact) {
     const auto pulled = DownloadCheckpoint(session, client, *upload, options.out);
@@ -189,8 +169,8 @@ ExitCode ExportCheckpoint(Session& session, CheckpointOptions options) {
   }
   JobClient client = session.Client();
   v1::Job job;
-  auto found = Locate(&client, options, &job);
-  if (KeepsProgramFiles(job))
+  auto found = Locate(session, &client, options, &job);
+  if (RunsDdp(job))
     return session.Fail(
         ExitCode::kUsage,
         "a DDP program's checkpoint has its own format: use `ggctl checkpoint pull`");
@@ -268,8 +248,8 @@ Action AddCheckpointLs(CLI::App& app) {
       if (const std::string note = CheckpointNote(one); !note.empty())
         session.Hint(absl::StrCat(one.name(), ": ", note));
     }
-    if (KeepsProgramFiles(job)) {
-      session.Hint("the coordinator keeps only the newest");
+    if (RunsDdp(job)) {
+      HintProgramSaves(session, job);
       return code;
     }
     const auto folder = RunFolderOf(job);
@@ -286,6 +266,8 @@ Action AddCheckpointPull(CLI::App& app) {
   app.add_option("--out", options->out, "Destination directory")
       ->check(RefuseEmpty)
       ->capture_default_str();
+  app.add_flag("--unconfirmed", options->unconfirmed,
+               "Take a DDP program's last save, which may be incomplete, instead of the whole one");
   return [options](Session& session) { return PullCheckpoint(session, *options); };
 }
 

@@ -9,6 +9,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
+#include "ggctl/client/delivery.h"
 #include "ggctl/client/transfers.h"
 #include "ggctl/commands/job_option.h"
 #include "ggctl/commands/verb.h"
@@ -28,9 +29,10 @@ std::string WhyNoModel(const gossipgrad::v1::Job& job) {
                : "its spec.model.output is empty";
   }
   if (job.state() != gossipgrad::v1::JOB_STATE_SUCCEEDED && job.spec().script().ddp()) {
-    return absl::StrCat(
-        "it is ", StateName(job.state()), ": ", job.reason(),
-        job.checkpoints().empty() ? "" : "; `ggctl checkpoint pull` gets its last save");
+    return absl::StrCat("it is ", StateName(job.state()), ": ", job.reason(),
+                        job.checkpoints().empty() || !job.spec().checkpoint().upload()
+                            ? ""
+                            : "; `ggctl checkpoint pull` gets its last save");
   }
   if (job.state() != gossipgrad::v1::JOB_STATE_SUCCEEDED) {
     return absl::StrCat("it is ", StateName(job.state()),
@@ -51,8 +53,9 @@ std::string WhyNoModel(const gossipgrad::v1::Job& job) {
 
 absl::Status PullModelOf(Session& session, const std::string& name, const std::string& out) {
   JobClient client = session.Client();
-  const auto job = client.GetBrief(name);
+  auto job = client.GetBrief(name);
   if (!job.ok()) return AboutJob(&client, name, job.status());
+  GG_RETURN_IF_ERROR(AwaitDeliveryForPull(session, client, *job));
   GG_ASSIGN_OR_RETURN(const std::vector<Artifact> artifacts,
                       FileClient(TransferOptions(session, client)).List(job->id()));
   const auto model = std::ranges::find(artifacts, kModelArtifact, &Artifact::name);
@@ -75,10 +78,8 @@ absl::Status PullModelOf(Session& session, const std::string& name, const std::s
   std::vector<Artifact> shards = artifacts;
   const std::string prefix = absl::StrCat(kShardPrefix, job->restarts(), ".");
   std::erase_if(shards, [&](const Artifact& each) { return !each.name().starts_with(prefix); });
-  const bool may_have_shards =
-      model->is_directory() && job->spec().script().ddp() && job->spec().workers().max() > 1;
-  if (may_have_shards && job->state() != gossipgrad::v1::JOB_STATE_SUCCEEDED)
-    session.Warn("the job has not succeeded, so files that rank 0 lacks may be missing");
+  if (job->state() != gossipgrad::v1::JOB_STATE_SUCCEEDED)
+    session.Warn("the job has not succeeded, so its files may be incomplete");
   return PullModel(session, client, *model, path, shards);
 }
 

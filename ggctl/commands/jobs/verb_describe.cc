@@ -6,6 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
+#include "absl/time/clock.h"
 #include "ggctl/client/follow.h"
 #include "ggctl/commands/verb.h"
 #include "ggctl/input/job_checkpoints.h"
@@ -18,9 +20,11 @@
 #include "ggctl/output/pager.h"
 #include "ggctl/output/progress.h"
 #include "ggctl/output/tables.h"
+#include "ggctl/output/views/ddp_job.h"
 #include "ggctl/output/views/job_workers.h"
 #include "ggctl/output/views/script_job.h"
 #include "proto/codec/job_spec_codec.h"
+#include "proto/json/spec/spec_json.h"
 
 namespace gg {
 
@@ -53,10 +57,19 @@ std::string Describe(v1::Job job, bool wide, bool all) {
   if (RunsScript(job))
     absl::StrAppend(&out, "Command:   ", ScriptCommandText(job.spec().script().command()), "\n");
   if (job.restarts() > 0)
-    absl::StrAppend(&out, "Restarts:  ", job.restarts(), " from checkpoints\n");
+    absl::StrAppend(&out, "Restarts:  ", job.restarts(),
+                    RunsDdp(job) ? "\n" : " from checkpoints\n");
   if (job.has_tuning()) absl::StrAppend(&out, "Tuning:    ", TuningText(job.tuning()), "\n");
   if (job.progress().step() > 0) absl::StrAppend(&out, "Progress:  ", RenderLine(job), "\n");
-  absl::StrAppend(&out, "Spec:\n", Indented(JsonToYaml(SpecToJson(FromProto(job.spec())))));
+  // The line of progress and the result have these facts too.
+  const bool has_facts =
+      job.has_result() || (job.state() == v1::JOB_STATE_RUNNING && job.progress().step() > 0);
+  if (const auto facts = DdpFacts(job, absl::Now()); !has_facts && !facts.empty())
+    absl::StrAppend(&out, "Program:   ", absl::StrJoin(facts, "; ", absl::PairFormatter(" ")),
+                    "\n");
+  const JobSpec spec = FromProto(job.spec());
+  absl::StrAppend(&out, "Spec:\n",
+                  Indented(JsonToYaml(WithoutIdleDdpFields(spec, SpecToJson(spec)))));
 
   if (job.has_result()) absl::StrAppend(&out, "Result:\n", Indented(Summary(job)));
   if (wide && job.result().phase_seconds_size() > 0)
@@ -78,10 +91,11 @@ std::string Describe(v1::Job job, bool wide, bool all) {
     std::vector<std::vector<std::string>> rows = {
         {"CHECKPOINT", "STEP", EpochTitle({&job, 1}), "REPLICAS", "SIZE", "TIME"}};
     for (const v1::Checkpoint& c : job.checkpoints()) {
-      rows.push_back({c.name(), absl::StrCat(c.step()), absl::StrFormat("%.2f", c.epoch()),
-                      absl::StrCat(c.replicas(), " of ", c.workers(),
-                                   CheckpointNote(c).empty() ? "" : ", ", CheckpointNote(c)),
-                      FormatBytes(static_cast<double>(c.bytes())), Rfc3339(c.time())});
+      rows.push_back(
+          {c.name(), absl::StrCat(c.step()), RunsDdp(job) ? "" : absl::StrFormat("%.2f", c.epoch()),
+           absl::StrCat(c.replicas(), " of ", c.workers(), CheckpointNote(c).empty() ? "" : ", ",
+                        CheckpointNote(c)),
+           c.bytes() == 0 ? "" : FormatBytes(static_cast<double>(c.bytes())), Rfc3339(c.time())});
     }
     absl::StrAppend(&out, "Checkpoints:\n", Indented(Table(rows)));
   }

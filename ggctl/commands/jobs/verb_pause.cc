@@ -7,13 +7,16 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
 #include "absl/time/time.h"
+#include "ggctl/client/delivery.h"
 #include "ggctl/client/follow.h"
 #include "ggctl/commands/job_option.h"
 #include "ggctl/commands/verb.h"
 #include "ggctl/output/changed_job.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/output.h"
+#include "ggctl/output/views/ddp_job.h"
 
 namespace gg {
 
@@ -54,6 +57,7 @@ bool LacksUpload(const v1::Job& job) {
 
 std::string Told(const v1::Job& job) {
   if (!IsPausing(job)) return LacksUpload(job) ? job.reason() : "paused";
+  if (RunsDdp(job)) return "pauses " + WhenDdpStops(job);
   const double seconds = SecondsToCheckpoint(job);
   return absl::StrCat("pauses at its next checkpoint",
                       seconds < 0 ? "" : absl::StrCat(", in about ", ShortDuration(seconds)));
@@ -97,11 +101,20 @@ ExitCode PauseJob(Session& session, const PauseOptions& options) {
   std::optional<Signals> signals;  // before gRPC makes threads
   if (options.wait) signals.emplace();
   JobClient client = session.Client();
+  const absl::Time deadline = absl::Now() + *timeout;
   auto job = client.Pause(name, options.reason);
   if (!job.ok()) return session.FailForJob(&client, name, job.status());
   if (options.wait && (IsPausing(*job) || IsUploading(*job))) {
     const ExitCode code = AwaitPause(session, &*signals, &client, *timeout, &*job);
     if (code != ExitCode::kOk) return code;
+  }
+  if (options.wait) {
+    const absl::Duration left =
+        deadline == absl::InfiniteFuture() ? kDeliveryTimeout : deadline - absl::Now();
+    const absl::Status delivered = AwaitDelivery(session, client, *job, &*signals, left);
+    if (absl::IsAborted(delivered))
+      return session.Fail(ExitCode::kTimedOut, std::string(delivered.message()));
+    if (!delivered.ok()) return session.Fail(delivered);
   }
   ShowChanged(session, *job, Told(*job), options.output);
   if (options.output.empty())

@@ -12,6 +12,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "core/status.h"
+#include "ggctl/client/delivery.h"
 #include "ggctl/client/submission.h"
 #include "ggctl/commands/verb.h"
 #include "ggctl/exit_code.h"
@@ -99,8 +100,14 @@ std::string SourceOfDdpCheckpoint(const v1::Job& job) {
 
 // kFailedPrecondition: there is nothing to go on from. kNotFound: no checkpoint of that name.
 absl::StatusOr<Beginning> BeginningOf(const v1::Job& job, const RestartOptions& options) {
+  if (job.spec().script().ddp() && !job.spec().checkpoint().upload()) {
+    if (options.from.empty() || options.from == kLatest || options.from == kNone)
+      return Beginning{"", "with any saves that its program finds on the workers' disks"};
+    return absl::FailedPreconditionError(
+        "a DDP program chooses which of its saves to load: omit --from-checkpoint");
+  }
   if (options.from == kNone) return Beginning{"", "from scratch"};
-  if (job.spec().script().ddp() && job.spec().checkpoint().upload()) {
+  if (job.spec().script().ddp()) {
     if (!options.from.empty() && options.from != kLatest)
       return absl::FailedPreconditionError(
           "only the newest checkpoint of a DDP program is kept: omit --from-checkpoint");
@@ -165,9 +172,12 @@ std::optional<JobSpec> NewSpec(Session& session, const v1::Job& job, const Begin
 ExitCode Restart(Session& session, const RestartOptions& options) {
   Submission submission(session, options.submission);
   const std::string name = BareName(options.job);
-  const absl::StatusOr<v1::Job> job = submission.client().Get(name);
+  absl::StatusOr<v1::Job> job = submission.client().Get(name);
   if (!job.ok()) return session.FailForJob(&submission.client(), name, job.status());
   if (const absl::Status over = CheckOver(*job); !over.ok()) return session.Fail(over);
+  const absl::Status delivered =
+      AwaitDelivery(session, submission.client(), *job, submission.signals());
+  if (!delivered.ok()) return session.Fail(delivered);
   const absl::StatusOr<Beginning> beginning = BeginningOf(*job, options);
   if (!beginning.ok()) return session.Fail(beginning.status());
   std::vector<Override> more = options.submission.Overrides();

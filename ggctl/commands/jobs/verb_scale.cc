@@ -9,6 +9,7 @@
 #include "ggctl/output/changed_job.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/output.h"
+#include "ggctl/output/views/ddp_job.h"
 
 namespace gg {
 
@@ -49,6 +50,10 @@ Action AddScale(CLI::App& app) {
     ShowChanged(session, *job,
                 absl::StrCat("may have ", workers.min(), " to ", workers.max(), " workers"),
                 options->output);
+    if (options->output.empty() && RunsDdp(*job) &&
+        job->state() == gossipgrad::v1::JOB_STATE_RUNNING)
+      session.Hint(
+          absl::StrCat("To change its size, the program restarts ", WhenDdpStops(*job), "."));
     return ExitCode::kOk;
   };
 }

@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "ggctl/output/format.h"
+#include "ggctl/output/views/ddp_job.h"
 #include "ggctl/output/views/job_metrics.h"
 #include "ggctl/output/views/script_job.h"
 #include "ggctl/output/views/worker_pace.h"
@@ -59,23 +60,24 @@ std::vector<double> ResumedAt(const v1::JobHistory& history, const std::vector<d
   return resumed;
 }
 
-std::vector<Chart::Series> WaitingSeries(const JobMetrics& metrics) {
+std::vector<Chart::Series> WaitingSeries(const v1::Job& job, const JobMetrics& metrics) {
   std::vector<double> partners = Column(metrics, "comm_wait_ratio");
   const std::vector<double> ring = Column(metrics, "ring_wait_ratio");
   for (size_t i = 0; i < std::min(partners.size(), ring.size()); ++i) {
     if (ring[i] > 0) partners[i] -= std::min(partners[i], ring[i]);
   }
-  if (ring.empty()) return {{"for partners", partners}};
+  if (ring.empty()) return {{RunsDdp(job) ? "for other ranks" : "for partners", partners}};
   return {{"for partners", partners}, {"on the sample ring", ring}};
 }
 
-std::vector<Chart::Series> StepTimeSeries(const v1::JobHistory& history) {
+std::vector<Chart::Series> StepTimeSeries(const v1::Job& job, const v1::JobHistory& history) {
   std::vector<Chart::Series> series = {{"computing"}, {"loading data"}, {"waiting for others"}};
   for (const StepParts& parts : StepPartsOf(history)) {
     series[0].y.push_back(parts.compute * 1000);
     series[1].y.push_back(parts.data * 1000);
     series[2].y.push_back(parts.wait * 1000);
   }
+  if (RunsDdp(job)) series.erase(series.begin() + 1);  // It does not report its loading.
   return series;
 }
 
@@ -116,7 +118,7 @@ std::vector<Chart> TrainingCharts(const v1::Job& job, const v1::JobHistory& hist
   }
   add("Distance between partners before mixing", "distance",
       {{"median", of("partner_distance"), of("partner_distance_min"), of("partner_distance_max")}});
-  add("Waiting for others", "share of step time", WaitingSeries(metrics))->percent = true;
+  add("Waiting for others", "share of step time", WaitingSeries(job, metrics))->percent = true;
   add("Staleness: age of the partner's model when mixed", "steps",
       {{"mean", of("staleness_steps")}});
   add("Skipped exchanges", "exchanges so far",
@@ -125,7 +127,7 @@ std::vector<Chart> TrainingCharts(const v1::Job& job, const v1::JobHistory& hist
   add("Learning rate", "learning rate", {{"furthest worker", of("learning_rate")}});
   add("Consensus distance: replicas from their mean", "distance",
       {{"estimate", of("consensus_distance")}});
-  add("Step time, mean over the workers", "milliseconds", StepTimeSeries(history));
+  add("Step time, mean over the workers", "milliseconds", StepTimeSeries(job, history));
   std::erase_if(charts, [](const Chart& chart) {
     const std::vector<double>& y = chart.series[0].y;
     return std::none_of(y.begin(), y.end(), [](double value) { return std::isfinite(value); });

@@ -15,6 +15,7 @@
 #include "ggctl/jobfile/job_file.h"
 #include "ggctl/output/advice.h"
 #include "ggctl/output/format.h"
+#include "ggctl/output/views/ddp_job.h"
 #include "ggctl/output/views/script_job.h"
 #include "proto/json/steps_run.h"
 
@@ -157,6 +158,12 @@ void AdaptToScript(const v1::Job& job, const Points& points, JobMetrics* metrics
       columns.push_back(i);
   }
   KeepColumns(columns, metrics);
+  if (RunsDdp(job)) {
+    for (const char* unknown : {"epoch", "staleness_steps"}) {
+      const size_t column = MetricIndex(*metrics, unknown);
+      for (JobMetrics::Point& point : metrics->points) point.values[column] = kMissing;
+    }
+  }
   if (CountsSteps(job)) {
     const size_t rate = MetricIndex(*metrics, "samples_per_second"),
                  workers = MetricIndex(*metrics, "workers");
@@ -196,7 +203,7 @@ JobMetrics MetricsOf(const v1::Job& job, const v1::JobHistory& history) {
   if (history.points_size() > 0) {
     metrics.points = Collect(&MetricSource::of_history, history.points(),
                              [](const v1::HistoryPoint& point) { return ToTime(point.time()); });
-    const std::vector<uint64_t> steps_run = StepsRun(history);
+    const std::vector<uint64_t> steps_run = StepsRun(history, job.progress());
     for (size_t i = 0; i < steps_run.size(); ++i) metrics.points[i].steps_run = steps_run[i];
     AddFromEpochs(epochs, &metrics.points);
     if (RunsScript(job)) AdaptToScript(job, history.points(), &metrics);

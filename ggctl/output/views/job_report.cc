@@ -9,10 +9,12 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/string_view.h"
+#include "absl/time/clock.h"
 #include "core/spec/exchange_use.h"
 #include "core/spec/model_rules.h"
 #include "ggctl/client/follow.h"
@@ -20,6 +22,7 @@
 #include "ggctl/jobfile/spec_writer.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/tables.h"
+#include "ggctl/output/views/ddp_job.h"
 #include "ggctl/output/views/job_charts.h"
 #include "ggctl/output/views/job_metrics.h"
 #include "ggctl/output/views/job_workers.h"
@@ -27,6 +30,7 @@
 #include "ggctl/report/page.h"
 #include "proto/codec/job_spec_codec.h"
 #include "proto/json/documents.h"
+#include "proto/json/spec/spec_json.h"
 
 namespace gg {
 
@@ -132,16 +136,27 @@ std::vector<std::pair<std::string, std::string>> Headline(const v1::Job& job) {
                                   done ? ", whole run" : ", latest steps"),
                      OrUnknown(begun, CountsSteps(job) ? StepRateText(rate)
                                                        : Grouped(absl::StrFormat("%.0f", rate))));
-  facts.emplace_back("Waiting for partners, whole run",
-                     OrUnknown(measured, Percent(done ? ExposedRatio(r) : ExposedRatio(p))));
+  facts.emplace_back(
+      RunsDdp(job) ? "Waiting for others, whole run" : "Waiting for partners, whole run",
+      OrUnknown(measured, Percent(done ? ExposedRatio(r) : ExposedRatio(p))));
   if (p.evaluation_ratio() > 0)
     facts.emplace_back("Evaluation, outside the steps", Percent(p.evaluation_ratio()));
-  facts.emplace_back(EpochTitle({&job, 1}) == "ROUND" ? "Rounds" : "Epochs",
-                     OrUnknown(begun && !job.spec().script().ddp(),
-                               absl::StrFormat("%.4g of %d", p.epoch(), p.total_epochs())));
+  for (auto [name, value] : DdpFacts(job, absl::Now())) {
+    name[0] = absl::ascii_toupper(static_cast<unsigned char>(name[0]));
+    facts.emplace_back(name, value);
+  }
+  if (RunsDdp(job)) {
+    facts.emplace_back(
+        "Steps",
+        absl::StrCat(p.step(), HasKnownLength(job) ? absl::StrCat(" of ", p.total_steps()) : ""));
+  } else {
+    facts.emplace_back(
+        EpochTitle({&job, 1}) == "ROUND" ? "Rounds" : "Epochs",
+        OrUnknown(begun, absl::StrFormat("%.4g of %d", p.epoch(), p.total_epochs())));
+  }
   if (job.has_started() && job.has_finished()) {
     facts.emplace_back("Time, start to end", ShortDuration(SecondsIn(job, job.finished())));
-  } else if (!IsFinal(job.state())) {
+  } else if (!IsFinal(job.state()) && HasKnownLength(job)) {
     facts.emplace_back("Time left",
                        OrUnknown(begun && p.eta_seconds() >= 0, ShortDuration(p.eta_seconds())));
   }
@@ -207,19 +222,20 @@ void AddWorkers(v1::Job job, Page& page) {
   Rows rows = ColumnsOf(MemberTable(job, /*wide=*/true),
                         {"NAME", "RANK", "STATE", "STEP", "LOSS", "SAMPLES/S", "STEPS/S", "EXPOSED",
                          "RING-WAIT", "SKIPPED", "HOST", "TRANSPORT", "DEVICE"});
-  const std::map<std::string, const char*> titles = {{"NAME", "Worker"},
-                                                     {"RANK", "Rank"},
-                                                     {"STATE", "State"},
-                                                     {"STEP", "Steps"},
-                                                     {"LOSS", "Loss"},
-                                                     {"SAMPLES/S", "Samples/s"},
-                                                     {"STEPS/S", "Steps/s"},
-                                                     {"EXPOSED", "Waited for partners"},
-                                                     {"RING-WAIT", "Waited for samples"},
-                                                     {"SKIPPED", "Exchanges skipped"},
-                                                     {"HOST", "Host"},
-                                                     {"TRANSPORT", "Transport"},
-                                                     {"DEVICE", "Device"}};
+  const std::map<std::string, const char*> titles = {
+      {"NAME", "Worker"},
+      {"RANK", "Rank"},
+      {"STATE", "State"},
+      {"STEP", "Steps"},
+      {"LOSS", "Loss"},
+      {"SAMPLES/S", "Samples/s"},
+      {"STEPS/S", "Steps/s"},
+      {"EXPOSED", RunsDdp(job) ? "Waited for others" : "Waited for partners"},
+      {"RING-WAIT", "Waited for samples"},
+      {"SKIPPED", "Exchanges skipped"},
+      {"HOST", "Host"},
+      {"TRANSPORT", "Transport"},
+      {"DEVICE", "Device"}};
   for (std::string& title : rows[0]) title = titles.at(title);
   for (std::vector<std::string>& row : rows) {
     for (std::string& cell : row) cell = OrUnknown(!cell.empty(), cell);
@@ -283,7 +299,8 @@ std::string ReportToHtml(const JobReport& source) {
   AddEvents(job, labels, page);
   AddWorkers(job, page);
   page.Heading("Settings");
-  page.Code(JsonToYaml(JobFileDocument(WithoutEnvValues(FromProto(job.spec())))));
+  const JobSpec spec = WithoutEnvValues(FromProto(job.spec()));
+  page.Code(JsonToYaml(WithoutIdleDdpFields(spec, JobFileDocument(spec))));
   page.Paragraph(report.origin);
   return page.Html();
 }

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "proto/json/spec/spec_json.h"
 
+#include <algorithm>
 #include <string>
 #include <variant>
+#include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
 #include "core/spec/script_rules.h"
@@ -27,6 +30,33 @@ Json SpecToJson(const JobSpec& spec) {
     *place = ValueToJson(GetField(field, spec));
   }
   return root;
+}
+
+bool IsIdleDdpField(const JobSpec& spec, const Field& field) {
+  constexpr absl::string_view kPrefixes[] = {"spec.exchange.", "spec.train.",
+                                             "spec.checkpoint.every_", "spec.checkpoint.keep",
+                                             "spec.checkpoint.replicas"};
+  const auto begins_path = [&](absl::string_view prefix) {
+    return absl::StartsWith(field.path, prefix);
+  };
+  if (!spec.script.ddp || std::ranges::none_of(kPrefixes, begins_path)) return false;
+  JobSpec defaults;
+  defaults.script = spec.script;
+  ApplyScriptDefaults({}, &defaults);
+  return GetField(field, spec) == GetField(field, defaults);
+}
+
+Json WithoutIdleDdpFields(const JobSpec& spec, Json document) {
+  Json& sections = document["spec"];
+  for (const Field& field : Fields()) {
+    if (!IsIdleDdpField(spec, field)) continue;
+    const std::vector<std::string> names = absl::StrSplit(field.path, '.');
+    const std::string& section = names[1];
+    if (!sections.contains(section)) continue;
+    sections[section].erase(names[2]);
+    if (sections[section].empty()) sections.erase(section);
+  }
+  return document;
 }
 
 Json JobFileJson(const JobSpec& spec) {

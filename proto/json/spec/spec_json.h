@@ -19,6 +19,12 @@ nlohmann::ordered_json SpecToJson(const JobSpec& spec);
 // The same with apiVersion and kind: a job file that reads back as an equal spec.
 nlohmann::ordered_json JobFileJson(const JobSpec& spec);
 
+// Returns whether views for people skip the field: a DDP job has it only as a default that says
+// nothing about its program, such as the exchange's algorithm.
+bool IsIdleDdpField(const JobSpec& spec, const Field& field);
+// Removes those fields from a document of `spec`. It still reads back as an equal spec.
+nlohmann::ordered_json WithoutIdleDdpFields(const JobSpec& spec, nlohmann::ordered_json document);
+
 // One value as JSON.
 nlohmann::ordered_json ValueToJson(const FieldValue& value);
 

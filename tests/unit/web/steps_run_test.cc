@@ -19,7 +19,8 @@ struct Reported {
   uint64_t first_view = 0;
 };
 
-std::vector<uint64_t> CountSteps(const std::vector<Reported>& reports) {
+std::vector<uint64_t> CountSteps(const std::vector<Reported>& reports,
+                                 const gossipgrad::v1::JobProgress& progress = {}) {
   gossipgrad::v1::JobHistory history;
   for (const Reported& report : reports) {
     gossipgrad::v1::HistoryPoint& point = *history.add_points();
@@ -28,7 +29,7 @@ std::vector<uint64_t> CountSteps(const std::vector<Reported>& reports) {
     point.set_workers(report.workers);
     point.set_first_view(report.first_view);
   }
-  return StepsRun(history);
+  return StepsRun(history, progress);
 }
 
 TEST(StepsRunTest, ALostWorkerAddsNoSteps) {
@@ -50,6 +51,13 @@ TEST(StepsRunTest, TheNumbersMayJumpAfterALongStandstill) {
 TEST(StepsRunTest, TheStartsOfADdpProgramAddUp) {
   EXPECT_THAT(CountSteps({{190, 0, 2, 1}, {5, 0, 2, 2}, {650, 0, 2, 2}, {50, 0, 1, 3}}),
               ElementsAre(190, 195, 840, 890));
+}
+
+TEST(StepsRunTest, ADdpProgramThatTellsWhereItResumesKeepsItsNumbers) {
+  gossipgrad::v1::JobProgress progress;
+  progress.set_lost_steps(10);
+  EXPECT_THAT(CountSteps({{190, 0, 2, 1}, {185, 0, 2, 2}, {650, 0, 1, 3}}, progress),
+              ElementsAre(190, 185, 650));
 }
 
 TEST(StepsRunTest, ARestartCountsOnFromItsCheckpoint) {

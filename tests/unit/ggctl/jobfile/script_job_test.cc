@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_replace.h"
 #include "ggctl/jobfile/job_file.h"
 #include "ggctl/jobfile/spec_writer.h"
 
@@ -74,11 +75,50 @@ TEST(ScriptJobFile, APrintedJobTakesAnotherAlgorithm) {
   }
 }
 
+TEST(ScriptJobFile, APrintedDdpJobHasAStepTimeoutOnlyOnRequest) {
+  const JobSpec spec = ReadScriptFile("  script: {command: t, ddp: true}\n").spec;
+  EXPECT_TRUE(ReadPrinted(spec, {{"script.step_timeout_seconds=60", "--set"}})
+                  .spec.script.use_step_timeout);
+  auto older = JobFileDocument(spec);
+  older["spec"]["script"].erase("use_step_timeout");
+  older["spec"]["checkpoint"].erase("save_wait_seconds");
+  EXPECT_EQ(ParseJobFile({"x", JsonToYaml(older), "/", "/", {}}).spec, spec);
+}
+
+JobFile ReadCommandLines(const std::string& style, const std::string& lines) {
+  return ReadScriptFile("  script:\n    command: " + style +
+                        absl::StrReplaceAll("\n" + lines, {{"\n", "\n      "}}) + "\n");
+}
+
+TEST(ScriptJobFile, ASecondCommandIsRefused) {
+  for (const std::string lines :
+       {"sh a\nsh b", "sh a\r\nsh b", "sh a\n\nsh b", "sh a --x\nA=1 sh b", "sh a \\\n\n\nsh b",
+        "sh a \\ \nsh b", "sh 'a'\n--x\nsh b", "sh a\n# next\nsh b"}) {
+    for (const char* style : {"|", ">-", "&anchor > # comment", ""})
+      EXPECT_FALSE(ReadCommandLines(style, lines).ok()) << style << lines;
+    EXPECT_FALSE(ReadScriptFile("", {{"script.command=" + lines, "--set"}}).ok()) << lines;
+  }
+  const JobFile doubtful = ReadCommandLines(">", "prepare\ntrain");
+  EXPECT_TRUE(doubtful.ok());
+  EXPECT_EQ(doubtful.warnings.size(), 1u);
+}
+
+TEST(ScriptJobFile, FurtherLinesMayHoldFlags) {
+  for (const auto& [style, lines] :
+       {std::pair("|", "sh a\n\n--x 1\ny=2"), std::pair(">", "sh a\n--x 1\ny=2"),
+        std::pair("|", "sh \\\r\na\r\n'--x' \\\r\n1 y=2")}) {
+    const JobFile file = ReadCommandLines(style, lines);
+    EXPECT_THAT(file.errors, IsEmpty()) << lines;
+    EXPECT_THAT(file.warnings, IsEmpty()) << lines;
+    EXPECT_THAT(file.spec.script.command, ElementsAre("sh", "a", "--x", "1", "y=2"));
+  }
+}
+
 TEST(ScriptJobFile, EachMistakeGivesOneErrorAtItsLine) {
   for (const auto& [text, message] :
        {std::pair("  train: {epochs: 5}\n  script: {command: t}\n", "is not used by a job with"),
         std::pair("  script: {command: []}\n", "must name a program"),
-        std::pair("  script: {command: python t.py > log}\n", "no shell runs the command"),
+        std::pair("  script: {ddp: true, command: t > log}\n", "no shell runs the command"),
         std::pair("  script: {command: [python, null]}\n", "expected a word in the list")}) {
     const JobFile file = ReadScriptFile(text);
     ASSERT_EQ(file.errors.size(), 1u) << text;

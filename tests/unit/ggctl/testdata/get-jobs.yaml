@@ -146,6 +146,7 @@ items:
         upload: false
         wait_seconds: 300.0
         resume_job: ""
+        save_wait_seconds: 1800.0
     status:
       state: Succeeded
       reason: ""
@@ -170,6 +171,8 @@ items:
         last_updated: null
         regression: false
         evaluation_ratio: 0.0
+        bits: null
+        lost_steps: null
         curve: []
       result:
         test_accuracy: 0.9034
