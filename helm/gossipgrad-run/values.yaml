@@ -33,7 +33,7 @@ files: {}
 # -- Number of Pods; null = the job's `workers.max`, else 2
 # @schema {type: [integer, "null"], minimum: 1, maximum: 10000}
 workers: null
-# -- Training starts with this many Pods; null = the job's `workers.min`, else all
+# -- Training starts with this many Pods; null = the job's `workers.min`, else all. Kueue still waits for the quota of all
 # @schema {type: [integer, "null"], minimum: 1, maximum: 10000}
 minWorkers: null
 
@@ -75,7 +75,7 @@ tls:
 # -- Kueue's LocalQueue
 # @schema {$ref: optionalName}
 queue: ""
-# -- Stop the Pods and keep the progress
+# -- Stop the Pods and keep the progress. With `queue`, deactivate the Workload instead
 suspend: false
 # -- The run fails this long after its start or its last resumption; 0 = never
 # @schema {minimum: 0}
@@ -83,7 +83,7 @@ activeDeadlineSeconds: 0
 # -- Seconds from the run's end to the deletion of its Job and Pods; -1 = never
 # @schema {minimum: -1}
 ttlSecondsAfterFinished: -1
-# -- How often one worker's Pod may crash before the run fails; evictions and suspensions do not count
+# -- How often one worker's Pod may crash or be OOMKilled before the run fails; evictions and suspensions do not count
 # @schema {minimum: 0, maximum: 1000}
 backoffLimitPerIndex: 4
 # -- Seconds to write and upload a checkpoint after SIGTERM; the kubelet waits 10 more

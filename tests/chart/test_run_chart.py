@@ -67,6 +67,7 @@ def test_kubernetes_accepts_a_run_with_an_example_of_every_value(version):
         (SCRIPT, {"workers.min": 2, "checkpoint.upload": True, "model.upload": True, "workers.dedicated": True}),
         ({"command": "python 'a b' '$(HOME)'"}, {"script.command": ["python", "a b", "$(HOME)"]}),
         ({"command": ["python", 10_000_000, "$$"]}, {"script.command": ["python", "10000000", "$$"]}),
+        ({"command": "python \\\r\n a.py\r\n --fast\r\n"}, {"script.command": ["python", "a.py", "--fast"]}),
         (SCRIPT | {"workers": 8, "minWorkers": 3}, {"workers.min": 3, "workers.max": 8}),
         (SCRIPT | {"job": {"workers": {"max": 5}}}, {"workers.min": 5, "workers.max": 5}),
         (SCRIPT | {"gpus": 4}, {"script.processes": 4}),
@@ -112,6 +113,14 @@ def test_wrong_values_are_refused(values, words):
     assert words in done.stderr
 
 
+def test_a_second_command_fails_the_job_without_a_retry(tmp_path, capfd):
+    job = job_of({"command": "sh prepare.sh\nsh train.sh\n"})
+    with pytest.raises(subprocess.CalledProcessError) as refusal:
+        training_spec(job, tmp_path)
+    assert "sh train.sh" in capfd.readouterr().err
+    assert refusal.value.returncode in job["spec"]["podFailurePolicy"]["rules"][0]["onExitCodes"]["values"]
+
+
 def test_the_worker_has_every_flag_and_gets_each_once():
     job = job_of({"jobFile": LENET, "gpus": 1, "extraArgs": ["--threads=3", "--topology=rack=it's $(HOME)"]})
     arguments = expand(container_of(job)["command"][2]).split("exec gg-worker")[1]
@@ -152,12 +161,13 @@ def test_the_keda_example_names_the_pool_and_a_metric_that_exists():
     ("values", "warnings"),
     [
         ("ddp=false", 0),
+        ("queue=team,suspend=true", 1),
         ("ddp=true", 2),
         ("ddp=true,job.model.output=out,job.checkpoint.folder=saves", 0),
         ("ddp=true,volumeMounts[0].name=a,volumeMounts[0].mountPath=/a", 0),
         ("ddp=true,volumeMounts[0].name=a,volumeMounts[0].mountPath=/a,volumeMounts[0].readOnly=true", 2),
     ],
 )
-def test_the_notes_warn_of_files_that_end_with_the_pods(values, warnings):
+def test_the_notes_warn_of_lost_files_and_of_a_suspension_under_kueue(values, warnings):
     done = helm("install", "trial", RUN_CHART, "--dry-run=client", f"--set=image=a,command=b,{values}")
     assert done.stdout.count("WARNING") == warnings

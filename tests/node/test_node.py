@@ -172,7 +172,8 @@ class TestBuiltInJobs:
             assert release.container(pod)["containerID"] != old
             assert release.container(pod)["restartCount"] == 0
 
-    def test_a_model_over_the_memory_limit_fails_only_its_job(self, release):
+    def test_a_model_over_the_memory_limit_fails_only_its_job_on_cgroup_v1(self, release):
+        """These nodes use cgroup v1 (see `isolate`). On v2 the kernel would kill the worker too."""
         release.submit("large", hidden=[8192] * 6)
         release.ggctl("wait", "large", "--for=failed", f"--timeout={PATIENCE}")
         assert f"can have {2 << 30}" in release.status("large")["reason"]

@@ -118,6 +118,12 @@ spec:
             {{- $env := dict "HOME" "/tmp" "USER" "gossipgrad" "GOSSIPGRAD_LOCAL_RANK" "0" }}
             {{- with $jobFile }}{{ $_ := set $env "GG_RUN_JOB_FILE" . }}{{ end }}
             {{- range $name, $value := .Values.env }}{{ $_ := set $env $name $value }}{{ end }}
+            {{- /* The worker masks the values of GOSSIPGRAD_MASK_* in a script's output. */}}
+            {{- range $name, $value := .Values.env }}
+            {{- if kindIs "map" $value }}
+            {{- if dig "valueFrom" "secretKeyRef" "" $value }}{{ $_ := set $env (print "GOSSIPGRAD_MASK_" $name) $value }}{{ end }}
+            {{- end }}
+            {{- end }}
             {{- range $name, $value := $env }}
             - name: {{ quote $name }}
               {{- if kindIs "map" $value }}
@@ -129,6 +135,12 @@ spec:
           {{- with .Values.envFrom }}
           envFrom:
             {{- toYaml . | nindent 12 }}
+            {{- range $index, $source := . }}
+            {{- with $source.secretRef }}
+            - prefix: {{ printf "GOSSIPGRAD_MASK_%d_%s" $index (default "" $source.prefix) | quote }}
+              secretRef: {{ toJson . }}
+            {{- end }}
+            {{- end }}
           {{- end }}
           ports:
             - {name: transport, containerPort: 7080}

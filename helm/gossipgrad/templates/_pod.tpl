@@ -61,6 +61,14 @@ spec:
       {{- with $values.extraEnvFrom }}
       envFrom:
         {{- toYaml . | nindent 8 }}
+        {{- if eq $component "worker" }}
+        {{- range $index, $source := . }}
+        {{- with $source.secretRef }}
+        - prefix: {{ printf "GOSSIPGRAD_MASK_%d_%s" $index (default "" $source.prefix) | quote }}
+          secretRef: {{ toJson . }}
+        {{- end }}
+        {{- end }}
+        {{- end }}
       {{- end }}
       ports:
         {{- range $name, $port := $values.ports }}

@@ -84,6 +84,14 @@ HOME: /tmp
 USER: gossipgrad
 GOSSIPGRAD_LOCAL_RANK: "0"
 {{- end }}
+{{- /* The worker masks the values of GOSSIPGRAD_MASK_* in a script's output. */}}
+{{- range $name, $value := .Values.worker.extraEnv }}
+{{- if kindIs "map" $value }}
+{{- if dig "valueFrom" "secretKeyRef" "" $value }}
+GOSSIPGRAD_MASK_{{ $name }}: {{ toJson $value }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- end }}
 
 {{- define "gossipgrad.worker.annotations" }}
