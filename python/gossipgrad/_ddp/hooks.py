@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Every place at which the package enters torch for an unchanged program. They only pass events on to a Training."""
+"""Enters torch for an unchanged program, and passes its events on to a Training and to the reports of progress."""
 
 from __future__ import annotations
 
@@ -17,13 +17,16 @@ from torch.nn.parallel import DistributedDataParallel
 from torch.optim.optimizer import register_optimizer_step_pre_hook
 
 from .._base.dtensor import is_sharded
+from .._base.imports import after_import
 from .._base.wrapping import wrap
 from .._coded import clipping
 from .._session import connection
-from . import optimizers, ranks, resume, setting
+from . import launchers, optimizers, ranks, resume, setting
 from .fsdp import layers
 from .fsdp.model import FsdpModel
+from .loads import Loads
 from .models import DdpModel, HsdpModel, Wrapped, eager
+from .progress import Progress
 from .setting import say
 from .training import Training
 from .workers import Workers
@@ -44,6 +47,13 @@ def _why_unserved(optimizer: Any) -> str:
     return f"{reason}. For collectives of your own on gradients, call those of gossipgrad.distributed"
 
 
+def _is_preparing() -> bool:
+    """Returns whether a job's process has yet to join its peers. It leaves the link to one that may need the relay."""
+    if dist.is_initialized() or os.environ.get("WORLD_SIZE") == "1":
+        return False
+    return setting.mode() != "off" and not setting.is_on(setting.INDEPENDENT_VARIABLE)
+
+
 class _Hooks:
     def __init__(self) -> None:
         self._workers = Workers()
@@ -53,6 +63,21 @@ class _Hooks:
         self._seen = weakref.WeakSet[Any]()  # wrappers and optimizers
         self._steps = weakref.WeakKeyDictionary[Any, int]()  # by optimizer
         self._unserved_steps = 0
+        self._has_unserved_model = False
+        self._is_step_reported = False  # With a closure, a Training begins inside a step.
+        self._loads = Loads()
+        self._progress = Progress(self._workers, self._loads)
+        self._world_check: launchers.WorldCheck | None = None
+
+    def watch_job(self) -> None:
+        self._loads.install()
+        self._world_check = launchers.install(self._workers)
+        register_optimizer_step_pre_hook(eager(self._before_job_step))
+
+    def watch_trainers(self, module: Any) -> None:
+        from .trainer.hook import TrainerHook
+
+        TrainerHook(self._workers, self._progress, lambda: self._training.take_traffic()).install(module.Trainer)
 
     def _is_active(self) -> bool:
         return dist.is_initialized() and self._world() is dist.group.WORLD and not connection.has_joined()
@@ -79,6 +104,7 @@ class _Hooks:
         if model and model.serial < 0 and torch.is_grad_enabled() and (obstacle := model.obstacle()):
             say(f"staying on {'DDP' if isinstance(model, DdpModel) else 'FSDP'}: {obstacle}")
             self._models.pop(wrapper).watch(None)
+            self._has_unserved_model = True
             return None
         return model
 
@@ -104,26 +130,28 @@ class _Hooks:
         models = [*filter(None, map(self._model, wrappers))] if join._enable else []
         if models and (len(wrappers) > 1 or not wrappers[0]._divide_by_initial_world_size):
             training.give_up("Join has several participants, or divide_by_initial_world_size=False")
+            self._has_unserved_model = True
             for wrapper in filter(self._models.__contains__, wrappers):
                 self._models.pop(wrapper).watch(None)
         elif models and not any(isinstance(hook, _JoinHook) for hook in join._join_hooks):
             join._join_hooks.append(_JoinHook(training, wrappers[0], models[0]))
         return original(join)
 
-    def _is_unserved(self) -> bool:
-        is_known = bool(setting.last_said) or self._unserved_steps >= _UNSERVED_STEPS
-        is_left = dist.is_initialized() and is_known and not self._training.has_begun
-        return is_left or os.environ.get("WORLD_SIZE") == "1"
-
-    def report_step(self, optimizer: Any, *_: object) -> None:
-        self._training.report_unserved_step(optimizer)
+    def _before_job_step(self, optimizer: Any, *_: object) -> None:
+        """A job's worker needs the steps of any program, also those that no Training counts."""
+        self._is_step_reported = False
+        if self._world_check:
+            self._world_check.before_step()
+        if self._progress.has_trainer or _is_preparing():
+            return
+        self._progress.before_step(optimizer)
+        is_unserved = self._has_unserved_model or not self._training.has_begun
+        if is_unserved and not self._training.counts_next_step and self._progress.counts(optimizer):
+            self._is_step_reported = True
+            self._progress.report_step(optimizer, self._training.take_traffic())
 
     def before_step(self, optimizer: Any, *_: object) -> None:
-        if connection.has_joined():
-            return
-        if setting.is_job() and self._is_unserved():
-            self.report_step(optimizer)
-        if not dist.is_initialized() or dist.get_world_size() == 1:
+        if connection.has_joined() or not dist.is_initialized() or dist.get_world_size() == 1:
             return
         if optimizer not in self._seen:
             self._seen.add(optimizer)
@@ -133,8 +161,9 @@ class _Hooks:
         self._training.before_step(optimizer)
 
     def _after_step(self, optimizer: Any, *_: object) -> None:
-        if self._is_active():
-            self._training.after_step(optimizer)
+        is_reported = self._is_step_reported or self._progress.has_trainer
+        if self._is_active() and self._training.after_step(optimizer) and not is_reported:
+            self._progress.report_step(optimizer, self._training.take_traffic())
         if dist.is_initialized() and not connection.has_joined():
             self._look_for_fsdp(optimizer)
             if self._training.has_begun or setting.last_said:
@@ -163,6 +192,8 @@ class _Hooks:
         return self._training.norm_growth(gradients)
 
     def close(self) -> None:
+        if self._world_check:
+            self._world_check.close()
         self._workers.close(is_clean=not hasattr(sys, "last_value"))
 
 
@@ -195,12 +226,16 @@ def _load_state(original: Any, optimizer: Any, *args: Any, **kwargs: Any) -> Any
 
 def install() -> None:
     is_off = setting.mode() == "off"
-    if (is_off and not setting.is_job()) or not dist.is_available():
+    serves_trainers = setting.is_on(setting.RESUME_VARIABLE) or setting.is_job()
+    if (is_off and not serves_trainers) or not dist.is_available():
         return
     atexit.register(_hooks.close)
     os.register_at_fork(after_in_child=lambda: atexit.unregister(_hooks.close))
+    if setting.is_job():
+        _hooks.watch_job()
+    if serves_trainers:
+        after_import("transformers.trainer", _hooks.watch_trainers)
     if is_off:
-        register_optimizer_step_pre_hook(eager(_hooks.report_step))
         return
     setting.fixed_bits()  # An invalid value ends the program at its start.
     setting.copy_place()

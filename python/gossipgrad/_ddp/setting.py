@@ -13,6 +13,9 @@ from .._coded.tiles import WIDTHS
 
 VARIABLE = "GOSSIPGRAD_DDP"
 COPY_VARIABLE = "GOSSIPGRAD_WEIGHT_COPY"
+RESUME_VARIABLE = "GOSSIPGRAD_RESUME"
+INDEPENDENT_VARIABLE = "GOSSIPGRAD_INDEPENDENT"
+WORLD_VARIABLE = "GOSSIPGRAD_WORLD"
 _MODES = {"auto": ("", "auto", "1", "true", "on"), "compress": ("compress",), "off": ("off", "0", "false")}
 last_said: list[str] = []
 
@@ -27,6 +30,16 @@ def mode() -> str:
         if given.strip().lower() in spellings:
             return name
     raise LaunchError(f"{VARIABLE} must be auto, compress or off, not {given!r}")
+
+
+def is_on(variable: str) -> bool:
+    """Returns the value of a switch, which is off by default."""
+    given = os.environ.get(variable, "")
+    if given.strip().lower() in ("", *_MODES["off"]):
+        return False
+    if given.strip().lower() not in ("1", "true", "on"):
+        raise LaunchError(f"{variable} must be 0 or 1, not {given!r}")
+    return True
 
 
 def fixed_bits() -> int | None:

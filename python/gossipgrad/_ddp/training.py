@@ -7,22 +7,23 @@ every 32nd. A model that trains for the first time returns all to DDP, and the m
 
 from __future__ import annotations
 
+import sys
 import weakref
 from collections.abc import Iterable
 from typing import Any
 
 import torch
+import torch.distributed as dist
 from torch import Tensor
-from torch.distributed.constants import default_pg_timeout
 
 from .._coded.noise import Noise
 from .._coded.tiles import WIDTHS
-from .._protocol.logged_numbers import number
+from .._protocol.messages import Request
 from . import review
 from .backward import BackwardPasses
 from .compressor import Compressor, check_kernels
 from .models import Wrapped
-from .optimizers import GradientUse, trained
+from .optimizers import GradientUse
 from .ranks import absent
 from .setting import VARIABLE, Unavailable, fixed_bits, mode, say, wants_relay
 from .status import Status
@@ -59,7 +60,6 @@ class Training:
         self._awaits_update = False
         self._wait_seconds = 0.0  # In a step, as of the last review.
         self._value_count = 0
-        self._counted: Any = lambda: None  # A weak reference to the optimizer of report_unserved_step().
 
     def before_forward(self, model: Wrapped) -> None:
         self._passes.forget_failed()
@@ -88,24 +88,22 @@ class Training:
         for model in self._models:
             model.before_update(optimizer)
 
-    def after_step(self, optimizer: Any) -> None:
+    def after_step(self, optimizer: Any) -> bool:
+        """Returns whether this is the first update since gradients were averaged, and so a step of the program."""
         for model in self._models:
             model.after_update(optimizer)
         self._noise.correct_adam(optimizer, self._coded())
         if self._tuner is None:
             self._noise = Noise()
-        if self._awaits_update:
-            self._awaits_update = False
-            self._updates += 1
-            self._report_step(optimizer.param_groups[0].get("lr"))
+        if not self._awaits_update:
+            return False
+        self._awaits_update = False
+        self._updates += 1
+        return self.has_begun
 
-    def report_unserved_step(self, optimizer: Any) -> None:
-        """A job's worker needs the steps of any program, since they tell when a checkpoint is complete."""
-        if self._counted() is None and (parameters := trained(optimizer)):
-            self._counted = weakref.ref(optimizer)
-            self._workers.join_job(parameters[0].device, default_pg_timeout)
-        if self._counted() is optimizer:
-            self._report_step(optimizer.param_groups[0].get("lr"))
+    @property
+    def counts_next_step(self) -> bool:
+        return self.has_begun and self._awaits_update
 
     def norm_growth(self, gradients: list[Tensor]) -> float:
         """Returns the factor by which to divide a norm that torch computes for the program."""
@@ -234,16 +232,17 @@ class Training:
         reducer.plan_feedback(self._value_count)
         return reducer
 
-    def _report_step(self, rate: object) -> None:
-        """A learning rate that is a tensor is not read, since that would wait for the device."""
+    def take_traffic(self) -> Request:
+        """Returns a `next` that says how the gradients have travelled since the last call."""
         messages, size = self._reducer.take_traffic() if self._reducer else (0, 0)
-        self._workers.report(
-            {
-                "op": "next",
-                "learning_rate": number(rate if isinstance(rate, float) else 0.0),
-                "waited": self._wait_seconds,
-                "parameters": self._value_count,
-                "messages": messages,
-                "bytes": size,
-            }
-        )
+        keys: Request = {
+            "op": "next",
+            "waited": self._wait_seconds,
+            "parameters": self._value_count,
+            "messages": messages,
+            "bytes": size,
+        }
+        is_by_hand = not self.has_begun and "gossipgrad.distributed" in sys.modules  # Each call has its own width.
+        if dist.is_initialized() and dist.get_world_size() > 1 and not is_by_hand:
+            keys["bits"] = self._reducer.bits if self._reducer else DDP_BITS
+        return keys

@@ -5,10 +5,13 @@ from __future__ import annotations
 
 import shlex
 import socket
+import sys
 from datetime import timedelta
+from typing import NoReturn
 
 import torch
 
+from .._base.errors import LaunchError
 from .._launch.daemons import Certs, Daemons
 from .._launch.programs import PROGRAM_SECONDS, ggctl, readable
 from .._launch.settings import submit_arguments
@@ -18,7 +21,7 @@ from .layout import own_address
 from .ranks import Ranks
 from .reducer import Reducer
 from .setting import Unavailable, is_job, say
-from .worker_link import WorkerLink, job_socket
+from .worker_link import WorkerLink, is_machines_first, job_socket, send_without_link
 
 _MAX_STARTS = 4
 _GRACE_SECONDS = 3
@@ -31,14 +34,72 @@ class Workers:
         self._daemons = Daemons(in_background=True)
         self._link: WorkerLink | None = None
         self._starts = 0
+        self._start_request: Request | None = None
+        self._warnings: set[str] = set()
+        self._unsent_warnings: list[str] = []
+
+    @property
+    def has_link(self) -> bool:
+        return self._link is not None
+
+    @property
+    def has_started(self) -> bool:
+        """Whether report_start() has been called."""
+        return self._start_request is not None
 
     @property
     def has_lost_worker(self) -> bool:
         return self._link is not None and self._link.has_ended
 
     def join_job(self, device: torch.device, timeout: timedelta) -> None:
-        if not self._link and (connection := job_socket()):
-            self._link = WorkerLink(connection, device, timeout.total_seconds())
+        if self._link:
+            self._link.extend_timeout(timeout.total_seconds())
+        elif connection := job_socket():
+            self._open_link(connection, device, timeout)
+
+    def _open_link(self, connection: socket.socket, device: torch.device, timeout: timedelta) -> None:
+        self._link = WorkerLink(connection, device, timeout.total_seconds())
+        if self._start_request:
+            self._link.report(self._start_request)
+        self.send_warnings()
+
+    def report_start(self, keys: Request) -> None:
+        """Sends the first `start` of the process, and ignores any other."""
+        if not self._start_request:
+            self._start_request = keys
+            self.report(keys)
+
+    def report_saved(self, step: int) -> None:
+        """Returns when a job's worker knows that this machine has completed a save."""
+        if self._link and is_job():
+            self._link.deliver({"op": "saved", "step": step})
+
+    def warn(self, text: str) -> None:
+        """Prints a warning once. In a job, that of a machine's first rank becomes an event when it has its link."""
+        if text in self._warnings:
+            return
+        self._warnings.add(text)
+        print(f"gossipgrad: {text}", file=sys.stderr, flush=True)
+        if is_job() and is_machines_first():
+            self._unsent_warnings.append(text)
+            if self._link:
+                self.send_warnings()
+
+    def send_warnings(self, is_exiting: bool = False) -> None:
+        """Sends the warnings that wait for the link, also from a process that has not taken it."""
+        while self._link and self._unsent_warnings:
+            self._link.warn(self._unsent_warnings.pop(0))
+        keys: Request = {"op": "describe", "warnings": self._unsent_warnings}
+        if self._unsent_warnings and send_without_link(keys, may_take=is_exiting):
+            self._unsent_warnings = []
+
+    def fail(self, message: str) -> NoReturn:
+        """Raises LaunchError for a mistake that a restart would repeat. A job fails at once."""
+        if is_job() and self._link:
+            self._link.deliver({"op": "error", "message": message})
+        elif is_job():
+            send_without_link({"op": "error", "message": message}, may_take=True)
+        raise LaunchError(message)
 
     def report(self, keys: Request) -> None:
         if self._link:
@@ -55,7 +116,8 @@ class Workers:
             if not is_job():
                 self._start_daemons(reducer, relays)
             if relays and isinstance(reducer, Reducer):
-                if sum(reducer.ranks.gather(self._link is not None)) != len(reducer.replicas):
+                has_link = reducer.ranks.gather(self.has_link)
+                if not all(has_link[replica[0]] for replica in reducer.replicas):
                     raise Unavailable("an earlier process of this command has taken the link to gg-worker")
                 reducer.open_relay(self._link)
         except Unavailable as error:
@@ -90,7 +152,7 @@ class Workers:
         if relays:
             self._wait_for_job(ranks, connection)
         if connection:
-            self._link = WorkerLink(connection, ranks.device, ranks.timeout.total_seconds())
+            self._open_link(connection, ranks.device, ranks.timeout)
 
     def _wait_for_job(self, ranks: Ranks, connection: socket.socket | None) -> None:
         """Every rank must call this, so that a worker that has ended stops the others' wait. Raises Unavailable."""
@@ -123,5 +185,6 @@ class Workers:
     def close(self, is_clean: bool) -> None:
         """Call this at the program's end."""
         self.stop_daemons(is_clean)
+        self.send_warnings(is_exiting=True)
         if self._link:
             self._link.end_reports(_GRACE_SECONDS)

@@ -66,6 +66,16 @@ def worker_socket() -> socket.socket | None:
     return inherited
 
 
+def borrowed_socket() -> socket.socket | None:
+    """Returns a copy of the inherited link, if no process uses it. A later process can still take the link."""
+    with contextlib.suppress(KeyError, OSError, ValueError):
+        number = int(os.environ["GOSSIPGRAD_FD"])
+        if os.environ["GOSSIPGRAD_LINK"].endswith(f":{os.fstat(number).st_ino}"):
+            fcntl.lockf(number, fcntl.LOCK_EX | fcntl.LOCK_NB)  # Closing the copy ends the lock.
+            return socket.socket(fileno=os.dup(number))
+    return None
+
+
 def _fetch(name: str, secret: str) -> socket.socket | None:
     """Asks the worker for the link (worker/script/link/link_server.h). None if a sandbox hides the worker."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as asking, contextlib.suppress(OSError):

@@ -35,7 +35,7 @@ class Plan(TypedDict, total=False):
 class Request(Plan, total=False):
     """From the script: a request, or the reply to a call."""
 
-    op: RequestOp | Literal["describe", "map", "relay", "state", "refused"]
+    op: RequestOp | Literal["describe", "start", "saved", "map", "relay", "state", "refused"]
     warnings: list[str]
     # open
     version: int
@@ -67,6 +67,13 @@ class Request(Plan, total=False):
     messages: int
     waited: float
     parameters: int
+    bits: int
+    step: int  # also in `saved`
+    # start
+    loaded: bool
+    first_step: int
+    total_steps: int
+    saves_on_notice: bool
     # gather, average
     in_step: bool
     # bucket
@@ -94,6 +101,7 @@ class Hello(TypedDict, total=False):
     final_average: bool
     identical_replicas: bool
     traits: bool
+    reports: bool
     # Only in what a restarted script gets from its predecessor.
     restarted: str
     final_broadcasts: int

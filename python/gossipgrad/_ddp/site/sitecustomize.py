@@ -7,11 +7,22 @@ gossipgrad.pth in a wheel, and otherwise from PYTHONPATH, where it also runs the
 
 from __future__ import annotations
 
+import contextlib
+import faulthandler
 import importlib.machinery
 import importlib.util
 import os
 import sys
 import types
+
+# gossipgrad.ddp hooks these modules at the end of their import, so it must be loaded before their import begins.
+_HOOKED = (
+    "accelerate.accelerator",
+    "lightning.fabric.fabric",
+    "lightning.pytorch.trainer.trainer",
+    "pytorch_lightning.trainer.trainer",
+    "transformers.trainer",
+)
 
 
 def _import_if_installed(module: str) -> None:
@@ -25,6 +36,9 @@ class _AfterTorch:
         self._module, self._is_searching = module, False
 
     def find_spec(self, name: str, *_: object, **__: object) -> importlib.machinery.ModuleSpec | None:
+        if name in _HOOKED and self._module == "gossipgrad.ddp" and "torch" not in sys.modules:
+            importlib.import_module("torch")
+            return importlib.util.find_spec(name)
         if name != "torch" or self._is_searching:
             return None
         self._is_searching = True
@@ -59,6 +73,9 @@ def _import_after_torch(module: str) -> None:
         sys.meta_path.insert(0, _AfterTorch(module))
 
 
+if "GOSSIPGRAD_STACK_SIGNAL" in os.environ:  # The worker sends it to the main thread of a stalled program.
+    with contextlib.suppress(ValueError, RuntimeError, OSError):
+        faulthandler.register(int(os.environ["GOSSIPGRAD_STACK_SIGNAL"]), file=2, all_threads=False)
 if os.environ.get("GOSSIPGRAD_DDP"):
     _import_after_torch("gossipgrad.ddp")
 elif "GOSSIPGRAD_LINK" in os.environ or "GOSSIPGRAD_COORDINATOR" in os.environ:
