@@ -76,6 +76,7 @@ nav:
       - security.md
       - checkpoints.md
       - elasticity.md
+      - stops.md
       - cuda.md
       - rdma.md
       - simulate.md
@@ -140,6 +141,7 @@ nav:
       - benchmarks/tuning.md
       - benchmarks/stragglers.md
       - benchmarks/faults.md
+      - benchmarks/restarts.md
       - benchmarks/kubernetes.md
       - benchmarks/shaped.md
       - benchmarks/scale.md
