@@ -306,3 +306,10 @@ def decode(table: Table, seed: int, messages: Tensor, weight: float, values: Ten
         numbers = seed, table.message_bytes, messages.shape[1], float(weight)
         with torch.cuda.device(values.get_device()):
             decode_kernel[count,](table.entries, messages, values, *numbers, table.bits, **OPTIONS)
+
+
+def compile_kernels(dtype: torch.dtype, bits: int) -> None:
+    """Compiles all that `encode` and `decode` launch for this type and width, for the thread's current device."""
+    tensors = torch.int64, dtype, torch.int16, torch.float32, torch.float32, torch.uint8
+    encode_kernel.warmup(*tensors, 0, 0, 0, bits, GRID_STEPS[bits], KEPT_SHARES[bits], grid=(1,), **OPTIONS)
+    decode_kernel.warmup(torch.int64, torch.uint8, dtype, 0, 0, 0, 1.0, bits, grid=(1,), **OPTIONS)
