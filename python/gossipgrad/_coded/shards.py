@@ -72,10 +72,10 @@ class CodedScatter:
 
 
 class CodedDifference:
-    """Moves all machines' copies of a tensor towards its shards, and keeps them equal. It has no state."""
+    """Moves all machines' copies of some tensors towards their shards, and keeps them equal. It has no state."""
 
-    def __init__(self, shard: Matrix, bits: int, place: Place, device: torch.device) -> None:
-        parts = _tiles_by_row([shard], bits, place.machines)
+    def __init__(self, shards: Sequence[Matrix], bits: int, place: Place, device: torch.device) -> None:
+        parts = _tiles_by_row(shards, bits, place.machines)
         self.message_bytes = longest_message(parts, bits)
         self._machine = place.machine
         self._kernels = kernels_for(device)

@@ -7,15 +7,9 @@ import weakref
 from collections.abc import Callable
 from typing import Any
 
-import torch
-
 from .models import Wrapped
 from .timing import Moment, StepTimer
-
-
-def _queue(callback: Callable[[], None]) -> None:
-    engine: Any = torch.autograd.Variable._execution_engine
-    engine.queue_callback(callback)
+from .torch_private import after_backward, backward_task, is_in_backward, running_node
 
 
 class BackwardPasses:
@@ -34,7 +28,7 @@ class BackwardPasses:
 
     def forget_failed(self) -> None:
         """A pass that has raised, as for want of memory, runs no callbacks."""
-        if torch._C._current_graph_task_id() < 0:
+        if not is_in_backward():
             self._collectives, self._tasks = {}, set()
 
     def reach(self, model: Wrapped) -> None:
@@ -47,9 +41,9 @@ class BackwardPasses:
         self._await_task()
 
     def _await_task(self, *_: object) -> None:
-        if (task := torch._C._current_graph_task_id()) not in self._tasks:
+        if (task := backward_task()) not in self._tasks:
             self._tasks.add(task)
-            _queue(self._computed)
+            after_backward(self._computed)
 
     def _reduced(self) -> list[Wrapped]:
         counts = self._collectives.items()
@@ -58,12 +52,12 @@ class BackwardPasses:
     def _computed(self) -> None:
         """DDP has queued its own wait behind this call, so what is queued here runs after that."""
         begin = self._timer.now()
-        _queue(lambda: self._ended(begin))
+        after_backward(lambda: self._ended(begin))
 
     def _ended(self, computed: Moment) -> None:
         if self._reduced():
             self._timer.add_wait(computed)
-        outer: Any = torch._C._current_autograd_node()
+        outer = running_node()
         if outer is not None:  # a reentrant checkpoint has run a backward pass of its own
             # Not on that node itself: earlier versions of torch ignore a hook that is added while it runs.
             self._handles += [node.register_prehook(self._await_task) for node, _ in outer.next_functions if node]

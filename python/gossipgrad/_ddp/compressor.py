@@ -10,18 +10,15 @@ from typing import Any, Generic, TypeVar
 import torch
 import torch.distributed as dist
 
-from .._coded.kernels import check, kernels_for
 from .._coded.mean import CodedMean
 from .._coded.noise import Noise
 from .._coded.shards import CodedScatter
-from .memory import FeedbackBudget
+from .memory import Grant
 from .ranks import Ranks
 from .relay import Relay
-from .setting import Unavailable
 from .tuner import DDP_BITS
 
 MAX_FEEDBACK_BITS = 4  # With more, the noise is too small to be worth the memory.
-_NCCL_BYTES = 1 << 30  # NCCL allocates its communicators outside torch's cache.
 
 _Mean = TypeVar("_Mean", CodedMean, CodedScatter)
 
@@ -38,26 +35,19 @@ class Compressor(abc.ABC):
     """Every rank must make the same calls in the same order. `bits` may change between two backward passes."""
 
     def __init__(self, ranks: Ranks, replicas: list[list[int]]) -> None:
-        """Raises Unavailable on all ranks if a GPU has no room for the communicators."""
         self.ranks = ranks
         self.replicas = replicas
         self.bits = DDP_BITS
         self.relay: Relay | None = None
         self.has_lost_relay = False
-        self.budget = FeedbackBudget(ranks.device)
+        self.feedback = Grant(ranks.device, "feedback (none with GOSSIPGRAD_BITS=8)")
         self._stream: Any = None
         if ranks.device.type == "cuda":
             self._stream = torch.cuda.Stream(ranks.device, priority=-1)  # type: ignore[no-untyped-call]
-            ranks.everywhere(self._make_room)
         self._serial = 0
         self._sent_messages = 0
         self._sent_bytes = 0
         self._measured: dict[Bucket[Any], None] = {}  # Those that have run since the last review, in that order.
-
-    def _make_room(self) -> None:
-        torch.cuda.empty_cache()
-        if torch.cuda.mem_get_info(self.ranks.device)[0] < _NCCL_BYTES:
-            raise Unavailable(f"{self.ranks.device} has less than 1 GB of free memory")
 
     @abc.abstractmethod
     def plan_feedback(self, values: int) -> None:
@@ -74,6 +64,7 @@ class Compressor(abc.ABC):
         """Returns to DDP's all-reduce. The random signs begin again, so a result does not depend on earlier models."""
         self.bits = DDP_BITS
         self._serial = 0
+        self.feedback.take(0)
         self._measured.clear()
 
     def measure_noise(self, noise: Noise) -> float:
@@ -90,17 +81,3 @@ class Compressor(abc.ABC):
             noise.record(parameter_id, *row)
         squares, noise_squares = map(sum, zip(*rows))
         return float(noise_squares / squares) if squares > 0 else 0.0
-
-
-_checked: set[tuple[torch.device, torch.dtype, int]] = set()
-
-
-def check_kernels(device: torch.device, dtypes: set[torch.dtype], bits: int) -> None:
-    """Raises Unavailable unless this rank's kernels agree with the reference. Each variant is checked once."""
-    for dtype in dtypes:
-        if (device, dtype, bits) not in _checked:
-            try:
-                check(kernels_for(device), device, dtype, bits)
-            except Exception as error:  # A missing library, Triton's compiler and the driver all have their own.
-                raise Unavailable(f"the codec has failed its self-test on {device}: {error}") from error
-            _checked.add((device, dtype, bits))

@@ -21,7 +21,7 @@ from .._base.imports import after_import
 from .._base.wrapping import wrap
 from .._coded import clipping
 from .._session import connection
-from . import launchers, optimizers, ranks, resume, setting
+from . import groups, launchers, optimizers, ranks, resume, setting, torch_private
 from .fsdp import layers
 from .fsdp.model import FsdpModel
 from .loads import Loads
@@ -90,6 +90,8 @@ class _Hooks:
             self._training = Training(self._workers)
             self._world = weakref.ref(dist.group.WORLD)
         self._seen.add(wrapper)
+        if reason := torch_private.missing():
+            return say(f"staying on {kind.method}: {reason}")
         try:
             self._models[wrapper] = model = kind(wrapper, self._training.timer)
         except (AttributeError, IndexError, TypeError) as error:
@@ -98,6 +100,7 @@ class _Hooks:
             )
         weakref.finalize(wrapper, model.release).atexit = False
         ranks.announce()
+        self._training.prepare(model)
 
     def _model(self, wrapper: Any) -> Wrapped | None:
         model = self._models.get(wrapper) if self._is_active() else None
@@ -239,6 +242,7 @@ def install() -> None:
         return
     setting.fixed_bits()  # An invalid value ends the program at its start.
     setting.copy_place()
+    groups.order_launches()
     wrap(DistributedDataParallel, "__init__", _hooks.construct)
     wrap(DistributedDataParallel, "forward", _forward)
     wrap(DistributedDataParallel, "register_comm_hook", _hooks.register_comm_hook)

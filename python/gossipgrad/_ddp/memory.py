@@ -1,30 +1,94 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Decides whether a device has room for the codec's feedback."""
+"""Keeps one account of each device's memory: its capacity, less the program's peak and all that compression takes."""
 
 from __future__ import annotations
 
 import contextlib
+import functools
+import math
 import sys
+import weakref
 from pathlib import Path
 from typing import Any
 
 import torch
 
-_PEAK_MARGIN = 1.1  # A later batch may need more than any so far.
+from . import torch_private
+
+# These are factors on the program's peak. A later batch may be larger, and the allocator leaves gaps.
+_MIN_MARGIN = 1.02
+_MAX_MARGIN = 1.1
 
 
-def spare_bytes(device: torch.device) -> float:
-    """Returns the memory that the program is not expected to need. It may be negative."""
-    if device.type == "cuda":
+class Account:
+    """The account of a GPU. NCCL allocates outside torch, so each communicator lowers the capacity."""
+
+    def __init__(self, device: torch.device) -> None:
+        self.expected_bytes = 0.0  # The program has yet to allocate these, as for its optimizer's first step.
+        self.grants = weakref.WeakSet[Grant]()
+        self._device = device
+        self._max_granted = 0.0
+        # These peaks are the program's own. It may reset those of torch.
+        self._peak_used = 0.0
+        self._peak_reserved = 0.0
+        if device.type == "cuda":
+            torch_private.on_out_of_memory(self._explain)
+
+    def _granted(self) -> float:
+        return sum(grant.size for grant in self.grants)
+
+    def note_peak(self) -> None:
+        self._max_granted = max(self._max_granted, self._granted())
+        figures = torch.cuda.memory_stats(self._device)
+        used = max(figures["allocated_bytes.all.peak"], figures["active_bytes.all.peak"])
+        self._peak_used = max(self._peak_used, used - self._max_granted)
+        self._peak_reserved = max(self._peak_reserved, figures["reserved_bytes.all.peak"] - self._max_granted)
+
+    def _capacity(self) -> float:
         cuda: Any = torch.cuda
-        usable = cuda.mem_get_info(device)[0] + cuda.memory_reserved(device)
-        return float(usable - _PEAK_MARGIN * cuda.max_memory_allocated(device))
-    spare = 1024 * _figure("/proc/meminfo", "MemAvailable:")
-    for directory, limit, used in (("", "memory.max", "anon"), ("memory", "memory.limit_in_bytes", "total_rss")):
-        with contextlib.suppress(OSError, ValueError):  # This version of cgroups sets no limit.
-            group = Path("/sys/fs/cgroup", directory)
-            spare = min(spare, int((group / limit).read_text()) - _figure(group / "memory.stat", used))
-    return spare / 2  # The host's peak is not known.
+        free, total = cuda.mem_get_info(self._device)
+        allowed = total
+        with contextlib.suppress(AttributeError, RuntimeError):  # Torch tells the limit from 2.6 on.
+            allowed *= cuda.get_per_process_memory_fraction(self._device) or 1
+        return float(min(free + cuda.memory_reserved(self._device), allowed))
+
+    def spare_bytes(self) -> float:
+        """Returns the room for what compression can do without. It may be negative."""
+        self.note_peak()
+        return self._capacity() - _MAX_MARGIN * self._peak_used - self.expected_bytes - self._granted()
+
+    def essential_room(self) -> float:
+        """Returns the room for communicators and scratch, to which all other grants give way. It may be negative."""
+        self.note_peak()
+        peak = min(max(self._peak_reserved, _MIN_MARGIN * self._peak_used), _MAX_MARGIN * self._peak_used)
+        essential = sum(grant.size for grant in self.grants if grant.is_essential)
+        return self._capacity() - peak - self.expected_bytes - essential
+
+    def _explain(self, device_index: int, *_: int) -> None:
+        taken = sorted(f"{grant.size / 1e9:.2g} GB for {grant.purpose}" for grant in self.grants if grant.size)
+        if taken and device_index == self._device.index:
+            print(f"gossipgrad: {self._device} is full; compression takes {', '.join(taken)}", file=sys.stderr)
+            self._peak_used = max(self._peak_used, self._capacity() - self._granted())
+            for grant in self.grants:
+                grant.size *= grant.is_essential
+
+
+class _HostAccount(Account):
+    """The host's peak is not known, so half of its available memory counts as spare."""
+
+    def note_peak(self) -> None:
+        pass
+
+    def essential_room(self) -> float:
+        return math.inf
+
+    def spare_bytes(self) -> float:
+        spare = 1024 * _figure("/proc/meminfo", "MemAvailable:")
+        for directory, limit, used in (("", "memory.max", "anon"), ("memory", "memory.limit_in_bytes", "total_rss")):
+            with contextlib.suppress(OSError, ValueError):  # This version of cgroups sets no limit.
+                group = Path("/sys/fs/cgroup", directory)
+                spare = min(spare, int((group / limit).read_text()) - _figure(group / "memory.stat", used))
+        return spare / 2
 
 
 def _figure(path: Path | str, name: str) -> int:
@@ -32,24 +96,30 @@ def _figure(path: Path | str, name: str) -> int:
     return int(words[words.index(name) + 1])
 
 
-class FeedbackBudget:
-    """Grants the feedback its memory, and takes it back once the program comes near the device's limit."""
+@functools.cache
+def account_of(device: torch.device) -> Account:
+    return Account(device) if device.type == "cuda" else _HostAccount(device)
 
-    def __init__(self, device: torch.device) -> None:
-        self.granted_bytes = 0.0
-        self._device = device
-        if device.type == "cuda":
-            torch._C._cuda_attach_out_of_memory_observer(self._explain)  # type: ignore[attr-defined]
 
-    def request(self, size: float) -> None:
-        fits = size - self.granted_bytes <= spare_bytes(self._device)
-        self.granted_bytes = size if fits else 0
+class Grant:
+    """The bytes that one part of compression may use. They return to the account when the grant is dropped."""
 
-    def _explain(self, *_: int) -> None:
-        if self.granted_bytes:
-            taken = f"{self.granted_bytes / 1e9:.2g} GB"
-            print(
-                f"gossipgrad: {self._device} is full; feedback takes {taken}, and none with GOSSIPGRAD_BITS=8",
-                file=sys.stderr,
-            )
-            self.granted_bytes = 0
+    def __init__(self, device: torch.device, purpose: str, is_essential: bool = False) -> None:
+        self.size = 0.0
+        self.purpose = purpose
+        self.is_essential = is_essential
+        self._account = account_of(device)
+        self._account.grants.add(self)
+
+    def room(self) -> float:
+        """Returns the largest size that fits."""
+        return self.size + (self._account.essential_room() if self.is_essential else self._account.spare_bytes())
+
+    def take(self, size: float) -> None:
+        self._account.note_peak()
+        self.size = size
+
+    def request(self, size: float) -> bool:
+        """Takes that size if it fits, and otherwise none. Returns whether it has any."""
+        self.take(size if size <= self.room() else 0)
+        return self.size > 0

@@ -22,16 +22,18 @@ from torch._compile import _disable_dynamo
 from torch.utils._pytree import tree_leaves
 
 from .._base.dtensor import is_fsdp, is_sharded, reshard
+from .._coded.cost import codec_seconds
 from .._coded.tiles import Matrix, matrix_of
-from . import resume
+from . import resume, torch_private
 from .compressor import Bucket, Compressor
 from .layout import find_replicas
-from .ranks import Ranks, collectives_so_far, is_known
+from .ranks import Ranks, is_known
 from .reducer import Reducer
 from .timing import StepTimer
 from .tuner import DDP_BITS
+from .variants import Variant
 
-_CODEC_VALUE_SECONDS = {"cpu": 10e-9, "cuda": 0.1e-9}  # The figure for a GPU is an estimate.
+_MESSAGE_COPIES = 8  # Of a bucket's message, while it is coded, sent, received and shared.
 _UNSERVED_OPTIONS = (
     "_use_python_reducer",
     "_delay_all_reduce_params",
@@ -73,6 +75,7 @@ class Wrapped:
         self.has_coded = False  # In its latest backward pass.
         self.exact: set[int] = set()  # The indices of the parameters that travel without noise.
         self._timer = timer
+        self._max_bucket_values = self.value_count  # On this rank.
         self._reducer: Reducer | None = None
         self._buckets: dict[int, tuple[object, Bucket[Any]]] = {}  # Each with what it was made for.
         self._on_backward: Callable[[Wrapped], None] | None = None
@@ -104,13 +107,25 @@ class Wrapped:
     def new_compressor(self, replicas: list[list[int]]) -> Compressor:
         return Reducer(self.ranks, replicas, self.shard_group is not None)
 
-    def codec_seconds(self, machine_ranks: int) -> float:
+    def codec_seconds(self, machines: list[list[int]]) -> float:
         """Returns a first forecast of what the codec adds to a step."""
-        return self.value_count / machine_ranks * _CODEC_VALUE_SECONDS[self.ranks.device.type]
+        return codec_seconds(self.ranks.device.type, self.value_count, len(machines), len(machines[0]))
+
+    def variants(self, bits: int) -> set[Variant]:
+        """Returns the kernels that it needs at this width."""
+        return {Variant(self.ranks.device, dtype, bits) for dtype in self.dtypes}
+
+    def scratch_bytes(self, bits: int, machines: list[list[int]]) -> float:
+        """Returns a bound on the buffers that a step at this width needs on the device."""
+        return _MESSAGE_COPIES * self._max_bucket_values * (bits + 1) / 8
+
+    def detach(self) -> None:
+        """Frees what compression holds on the device. Every rank must call this between the same two passes."""
+        self._buckets = {}
 
     def reductions(self) -> int:
         """Returns a number that changes when torch averages gradients."""
-        return collectives_so_far(self.copies.group)
+        return torch_private.collectives_so_far(self.copies.group) or 0
 
     def equalize_loaded(self) -> None:
         resume.equalize_loaded(self.copies, self.parameters)
@@ -199,6 +214,8 @@ class DdpModel(Wrapped):
     def __init__(self, ddp: Any, timer: StepTimer) -> None:
         parameters, is_sparse = ddp._build_params_for_reducer()
         super().__init__(ddp.module, parameters, ddp.process_group, timer)
+        largest = ddp.bucket_bytes_cap // 2 + max(each.numel() for each in parameters)
+        self._max_bucket_values = min(largest, self.value_count)
         self._uncleared: set[int] = set()  # The ids of the parameters that had a gradient when the step began.
         self._ddp: Any = weakref.ref(ddp)
         self._is_sparse, self.is_hooked = any(is_sparse), False
@@ -247,8 +264,7 @@ class DdpModel(Wrapped):
     def attach(self, reducer: Any, exact: set[int]) -> None:
         super().attach(reducer, exact)
         if not self.is_hooked and (ddp := self._ddp()) is not None:
-            # What register_comm_hook() does, without the entry that a pickled DDP would keep.
-            torch._C._distributed_c10d._register_comm_hook(ddp.reducer, None, self._reduce)
+            torch_private.set_comm_hook(ddp, self._reduce)
             self.is_hooked = True
 
     def _reduce(self, _: None, bucket: Any) -> Any:
@@ -265,7 +281,7 @@ class DdpModel(Wrapped):
             return done
         divisor: Any = self.ranks.size
         if ddp._join_config.enable and not ddp._divide_by_initial_world_size:
-            divisor = gradients.new_full((1,), torch._C._current_graph_task_id() >= 0)  # 0 on a rank that has joined
+            divisor = gradients.new_full((1,), torch_private.is_in_backward())  # 0 on a rank that has joined
             dist.all_reduce(divisor, group=group)
         work = dist.all_reduce(gradients.div_(divisor), group=group, async_op=True)
         return work.get_future().then(lambda reduced: reduced.value()[0])
@@ -286,9 +302,12 @@ class HsdpModel(Wrapped):
             self.copies = Ranks(mesh.get_group(0), self.ranks.device)
             self.shard_group = dist.get_process_group_ranks(mesh.get_group(1))
             root.register_forward_hook(eager(self._after_forward), prepend=True)
+            self._max_bucket_values = 0
             for index, layer in enumerate(layers):
                 layer.set_custom_all_reduce(functools.partial(self._all_reduce, index))
                 for group in layer._get_fsdp_state()._fsdp_param_groups:
+                    values = sum(each.padded_sharded_param_size.numel() for each in group.fsdp_params)
+                    self._max_bucket_values = max(self._max_bucket_values, values)
                     take = type(group)._take_unsharded_grads_to_reduce
                     group._take_unsharded_grads_to_reduce = functools.partial(self._take_gradients, take, group)
                     self.dtypes |= {each.reduce_dtype or each.param_dtype for each in group.fsdp_params} - {None}

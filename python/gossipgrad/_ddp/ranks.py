@@ -9,13 +9,14 @@ from __future__ import annotations
 import datetime
 import json
 from collections.abc import Callable, Mapping
-from typing import Any, cast
+from typing import Any
 
 import torch
 import torch.distributed as dist
 from torch import Tensor
 
 from .._base.errors import Error
+from . import torch_private
 from .setting import Unavailable
 
 _BUCKET_VALUES = 1 << 22
@@ -23,27 +24,19 @@ _MAX_DIRECT = 8  # ranks; gloo adds about 500 bytes to each message
 _TAG = 0x67677261  # apart from the program's own
 
 
-def collectives_so_far(group: Any) -> int:
-    """Returns a number that changes with each collective of the group."""
-    return int(group._get_sequence_number_for_group())
-
-
 def is_known(group: Any) -> bool:
-    try:
-        group._get_sequence_number_for_group()
-        return any(name in dist.get_backend_config(group) for name in ("gloo", "nccl"))
-    except (AttributeError, RuntimeError, ValueError):
-        return False
+    is_counted = torch_private.collectives_so_far(group) is not None
+    return is_counted and any(name in dist.get_backend_config(group) for name in ("gloo", "nccl"))
 
 
 def announce() -> None:
     """Call before a collective of the program. After that, absent() is equal on all ranks that take part."""
-    dist.distributed_c10d._get_default_store().add(f"gossipgrad/ddp/{dist.get_rank()}", 1)
+    torch_private.default_store().add(f"gossipgrad/ddp/{dist.get_rank()}", 1)
 
 
 def absent() -> list[int]:
     """The ranks that run without this package."""
-    store = dist.distributed_c10d._get_default_store()
+    store = torch_private.default_store()
     keys = [f"gossipgrad/ddp/{rank}" for rank in range(dist.get_world_size())]
     return [] if store.check(keys) else [rank for rank, key in enumerate(keys) if not store.check([key])]
 
@@ -56,7 +49,11 @@ class Ranks:
     @property
     def timeout(self) -> datetime.timedelta:
         """The timeout that the program has given the group."""
-        return cast(datetime.timedelta, self.group._get_backend(self.device).options._timeout)
+        return torch_private.timeout_of(self.group, self.device)
+
+    @property
+    def has_nccl(self) -> bool:
+        return self.device.type == "cuda" and "nccl" in dist.get_backend_config(self.group)
 
     def rows(self, own: Tensor) -> Tensor:
         """Each rank's vector, on the host."""

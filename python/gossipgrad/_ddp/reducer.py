@@ -20,10 +20,11 @@ from torch import Tensor
 from .._coded.mean import CodedMean, Place
 from .._coded.tiles import Matrix
 from .compressor import MAX_FEEDBACK_BITS, Bucket, Compressor
+from .groups import Grid, new_group
 from .ranks import Ranks
 from .relay import Relay
 from .setting import say
-from .transport import GroupTransport, new_group
+from .transport import GroupTransport
 from .worker_link import WorkerLink
 
 _THREADS = 2  # One bucket is on the link while the next is coded.
@@ -44,16 +45,19 @@ class _Call:
 class Reducer(Compressor):
     """Averages the buckets of DDP and HSDP."""
 
-    def __init__(self, ranks: Ranks, replicas: list[list[int]], is_sharded: bool) -> None:
+    def __init__(self, ranks: Ranks, replicas: list[list[int]], is_sharded: bool, grid: Grid | None = None) -> None:
         super().__init__(ranks, replicas)
         machine = next(index for index, replica in enumerate(replicas) if ranks.rank in replica)
         self._place = Place(machine, len(replicas))
         if not is_sharded:
             self._place = Place(machine, len(replicas), replicas[machine].index(ranks.rank), len(replicas[machine]))
-        self._has_nccl = self._stream is not None and "nccl" in dist.get_backend_config(ranks.group)
-        self._machine_group = None if is_sharded else new_group(ranks, replicas)
+        self._has_nccl = ranks.has_nccl
+        grids = [grid or Grid(ranks, replicas) for _ in range(1 if self._has_nccl else _THREADS)]
+        self._machine_group = None
+        if not is_sharded:
+            self._machine_group = grids[0].row if self._has_nccl else new_group(ranks, replicas)
         self._host_group: Any = None
-        self._transports = [GroupTransport(ranks, replicas) for _ in range(1 if self._has_nccl else _THREADS)]
+        self._transports = [GroupTransport(each) for each in grids]
         self._threads = [ThreadPoolExecutor(1, "gossipgrad-reducer") for _ in self._transports]
         self._calls: list[_Call] = []
 
@@ -68,7 +72,7 @@ class Reducer(Compressor):
     def plan_feedback(self, values: int) -> None:
         """Decides on this rank alone whether a model of so many values gets feedback."""
         hops = 1 + (self._place.machines > 2) / self._place.machines
-        self.budget.request(2 * hops * values / len(self.replicas[0]) * (self.bits <= MAX_FEEDBACK_BITS))
+        self.feedback.request(2 * hops * values / len(self.replicas[0]) * (self.bits <= MAX_FEEDBACK_BITS))
 
     def new_bucket(self, parameters: Sequence[Tensor], matrices: Sequence[Matrix]) -> Bucket[CodedMean]:
         mean = CodedMean(matrices, self.bits, self._place, self.ranks.device)
@@ -77,7 +81,7 @@ class Reducer(Compressor):
     def start(self, bucket: Bucket[CodedMean], values: Tensor) -> None:
         """Begins to replace the values by their mean over all ranks. They are not to be touched before `finish`."""
         try:
-            bucket.mean.set_feedback(self.budget.granted_bytes > 0)
+            bucket.mean.set_feedback(self.feedback.size > 0)
         except torch.cuda.OutOfMemoryError:
             bucket.mean.set_feedback(False)
         self._measured[bucket] = None

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Sequence
 from typing import NamedTuple
 
 import torch
@@ -39,6 +40,8 @@ class Report(NamedTuple):
     exact: list[list[int]]  # For each model, the parameters that must travel without noise.
     has_lost_worker: bool
     obstacle: str
+    compiling: Sequence[int] = ()  # The widths whose kernels are not ready.
+    too_large: Sequence[int] = ()  # Those for which a GPU has no room.
 
 
 def merge(ranks: Ranks, own: Report) -> Report:
@@ -56,6 +59,8 @@ def merge(ranks: Ranks, own: Report) -> Report:
         exact,
         any(report.has_lost_worker for report in reports),
         max(report.obstacle for report in reports),
+        [bits for report in reports for bits in report.compiling],
+        [bits for report in reports for bits in report.too_large],
     )
 
 

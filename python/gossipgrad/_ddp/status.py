@@ -27,11 +27,13 @@ class Status:
         say(f"{'returning to' if self.has_compressed else 'staying on'} {self._method}: {reason}")
         self._announced = DDP_BITS
 
-    def on_ddp(self, tuner: Tuner, needs_exact: bool, has_lasted: bool) -> None:
+    def on_ddp(self, tuner: Tuner, obstacle: str, has_lasted: bool) -> None:
+        if tuner.awaited_bits:
+            return say(f"compiling the codec in the background, while {self._method} continues")
         if self._announced == DDP_BITS:
             return
-        if needs_exact:
-            self.fall_back("the program needs exact gradients, for LBFGS or because those of its machines cancel out")
+        if obstacle:
+            self.fall_back(obstacle)
         elif tuner.has_decided and not self.has_compressed:
             self.fall_back(f"compression would save under a tenth of the time. {self._finding(tuner)}")
         elif has_lasted:

@@ -16,12 +16,15 @@ import torch
 import torch.distributed as dist
 from torch import Tensor
 
+from .._base.dtensor import local
 from .._coded.noise import Noise
 from .._coded.tiles import WIDTHS
 from .._protocol.messages import Request
-from . import review
+from . import review, variants
 from .backward import BackwardPasses
-from .compressor import Compressor, check_kernels
+from .compressor import Compressor
+from .groups import communicator_bytes
+from .memory import Grant, account_of
 from .models import Wrapped
 from .optimizers import GradientUse
 from .ranks import absent
@@ -32,6 +35,10 @@ from .tuner import DDP_BITS, Tuner
 from .workers import Workers
 
 _CODEC_STEP_SECONDS = 0.004  # The first forecast of what the codec adds to a step of any size.
+_SEGMENT_BYTES = 1 << 26  # The allocator rounds up what each of our streams takes.
+_OPTIMIZER_BYTES = 12  # For each value, Adam allocates two moments and a temporary.
+_NEEDS_EXACT = "the program needs exact gradients, for LBFGS or because those of its machines cancel out"
+_LACKS_ROOM = "a GPU has no room for the codec's buffers and communicators at the program's peak"
 
 
 def _kind(model: Wrapped) -> tuple[object, ...]:
@@ -60,6 +67,13 @@ class Training:
         self._awaits_update = False
         self._wait_seconds = 0.0  # In a step, as of the last review.
         self._value_count = 0
+        self._scratch: Grant | None = None
+        self._has_updated = False  # Since the newest model has begun to train.
+
+    def prepare(self, model: Wrapped) -> None:
+        """Compiles before the training if compression is forced, so that it begins in the same step of every run."""
+        if mode() == "compress":
+            variants.prepare(model.variants(fixed_bits() or max(WIDTHS)), waits=True)
 
     def before_forward(self, model: Wrapped) -> None:
         self._passes.forget_failed()
@@ -92,6 +106,9 @@ class Training:
         """Returns whether this is the first update since gradients were averaged, and so a step of the program."""
         for model in self._models:
             model.after_update(optimizer)
+            if self._tuner and not self._tuner.has_decided:  # The program may reset the peak after each step.
+                account_of(model.ranks.device).note_peak()
+        self._has_updated = True
         self._noise.correct_adam(optimizer, self._coded())
         if self._tuner is None:
             self._noise = Noise()
@@ -125,6 +142,7 @@ class Training:
     def _stop(self) -> None:
         self._return_to_ddp()
         self._tuner = None
+        self._scratch = None
         for model in self._models:
             model.watch(None)
 
@@ -140,6 +158,7 @@ class Training:
             model.number()
             model.watch(self._passes.reach)  # A rank that has joined may have had no forward pass.
         self.has_begun = True
+        self._has_updated = False
         self._models.update(new)
         self._status = Status(first.method)
         self._return_to_ddp()
@@ -159,8 +178,9 @@ class Training:
         self._relays = any(relays)
         self._kind = _kind(first)
         self._replicas = first.find_replicas(self._is_forced)
-        codec_seconds = _CODEC_STEP_SECONDS + sum(model.codec_seconds(len(self._replicas[0])) for model in reduced)
+        codec_seconds = _CODEC_STEP_SECONDS + sum(model.codec_seconds(self._replicas) for model in reduced)
         self._tuner = Tuner(8 * max(dtype.itemsize for dtype in first.dtypes), codec_seconds, first.sends_weights)
+        self._scratch = Grant(first.ranks.device, "messages (none with GOSSIPGRAD_DDP=off)", is_essential=True)
         self._floor = review.BitsFloor(first.recodes_sums)
         self._restart_window(first.ranks.device)
 
@@ -173,7 +193,7 @@ class Training:
         self.timer.end_step(reduced[0].serial)
         self._recent.update(dict.fromkeys(reduced))
         self._passes_since_change += 1
-        if review.is_due(self._passes_since_change):
+        if review.is_due(self._passes_since_change) or (tuner.awaited_bits and tuner.bits == DDP_BITS):
             self._review(tuner, list(self._recent))
             self._restart_window(reduced[0].ranks.device)
 
@@ -187,11 +207,30 @@ class Training:
             obstacle = "the models are on several devices, or sharded in different ways"
         min_bits = max(self.use.min_bits(model.parameters) for model in models)
         exact = [model.needs_exact(self.use.stepped_ids()) for model in models]
-        return review.Report(steps, self._updates, min_bits, exact, self._workers.has_lost_worker, obstacle)
+        compiling = [bits for bits in WIDTHS if not variants.are_ready(self._variants(bits))]
+        has_lost_worker = self._workers.has_lost_worker
+        too_large = self._too_large(models[0])
+        return review.Report(steps, self._updates, min_bits, exact, has_lost_worker, obstacle, compiling, too_large)
 
-    def _allowed_bits(self, floor: int) -> list[int]:
-        widths = [self._fixed_bits] if self._fixed_bits else [bits for bits in WIDTHS if bits >= floor]
-        return widths if widths and self._is_forced else [DDP_BITS, *widths]
+    def _variants(self, bits: int) -> set[variants.Variant]:
+        return {variant for model in self._models for variant in model.variants(bits)}
+
+    def _scratch_bytes(self, bits: int) -> float:
+        return _SEGMENT_BYTES + sum(model.scratch_bytes(bits, self._replicas) for model in self._models)
+
+    def _too_large(self, first: Wrapped) -> list[int]:
+        """Returns the widths for which this rank's device has no room."""
+        assert self._scratch
+        stateless = [] if self._has_updated else [each for model in self._models for each in model.parameters]
+        account = account_of(first.ranks.device)
+        account.expected_bytes = _OPTIMIZER_BYTES * sum(local(each).numel() for each in stateless)
+        room = self._scratch.room()
+        if self._kind not in self._reducers:
+            room -= communicator_bytes(first.ranks, self._replicas)
+        return [bits for bits in WIDTHS if self._scratch_bytes(bits) > room]
+
+    def _widths(self, floor: int) -> list[int]:
+        return [self._fixed_bits] if self._fixed_bits else [bits for bits in WIDTHS if bits >= floor]
 
     def _review(self, tuner: Tuner, models: list[Wrapped]) -> None:
         ranks = models[0].ranks
@@ -199,17 +238,25 @@ class Training:
         if report.obstacle:
             raise Unavailable(report.obstacle)
         noise_share = self._reducer.measure_noise(self._noise) if self._reducer else 0.0
-        allowed = self._allowed_bits(self._floor.update(report, tuner.bits, noise_share))
+        widths = self._widths(self._floor.update(report, tuner.bits, noise_share))
+        fitting = [bits for bits in widths if bits not in report.too_large]
+        allowed = fitting if fitting and self._is_forced else [DDP_BITS, *fitting]
         former_bits = tuner.bits
-        if tuner.choose(report.steps, allowed) != former_bits:
+        if tuner.choose(report.steps, allowed, report.compiling) != former_bits:
             self._return_to_ddp()
+        if tuner.awaited_bits:
+            variants.prepare(self._variants(tuner.awaited_bits))
+        if not fitting:
+            for model in models:
+                model.detach()
         self._wait_seconds = tuner.wait_seconds
         self._value_count = sum(model.value_count for model in models)
         has_lasted = self._passes_since_change >= review.INTERVAL
         if tuner.bits == DDP_BITS:
-            return self._status.on_ddp(tuner, allowed == [DDP_BITS], has_lasted)
+            obstacle = _LACKS_ROOM if widths else _NEEDS_EXACT
+            return self._status.on_ddp(tuner, "" if fitting else obstacle, has_lasted)
         reducer = self._compress(tuner.bits, models, report.exact)
-        self._status.compressing(tuner, self._is_forced, has_lasted, reducer.budget.granted_bytes, models[0].remark())
+        self._status.compressing(tuner, self._is_forced, has_lasted, reducer.feedback.size, models[0].remark())
         if reducer is not self._reducer or reducer.has_lost_relay or report.has_lost_worker:
             reducer.has_lost_relay = False
             self._workers.connect(reducer, self._relays, is_retry=reducer is self._reducer)
@@ -218,12 +265,14 @@ class Training:
     def _compress(self, bits: int, models: list[Wrapped], exact: list[list[int]]) -> Compressor:
         first = models[0]
         if self._passes_since_change == 0 or not all(model.is_attached for model in models):
-            dtypes = {dtype for model in [*models, *self._models] for dtype in model.dtypes}
-            first.ranks.everywhere(lambda: check_kernels(first.ranks.device, dtypes, bits))
+            first.ranks.everywhere(lambda: variants.check(self._variants(bits)))
+        assert self._scratch
+        self._scratch.take(self._scratch_bytes(bits))
         if self._kind not in self._reducers:
             self._reducers[self._kind] = first.new_compressor(self._replicas)
         reducer = self._reducers[self._kind]
         reducer.bits = bits
+        reducer.feedback.take(0)  # The copy of FSDP's weights saves more, and so comes first.
         for model, indices in zip(models, exact):
             if new := set(indices) - model.exact:
                 late = f", after up to {review.INTERVAL} steps with noise" if model.is_attached else ""

@@ -46,6 +46,7 @@ class Tuner:
         self.step_seconds = 0.0
         self.wait_seconds = 0.0
         self.has_decided = False
+        self.awaited_bits: int | None = None  # The last choice would have been these, if they were ready.
         self._gradient_bits = gradient_bits
         self._codec_seconds = codec_seconds
         self._sends_weights = sends_weights
@@ -55,8 +56,8 @@ class Tuner:
         self._reference: tuple[float, float] | None = None  # A step and its wait, as first timed with these bits.
         self._seconds_since_change = 0.0
 
-    def choose(self, steps: Sequence[Step], allowed: Sequence[int]) -> int:
-        """Takes the steps since the last call, and returns one of the allowed widths."""
+    def choose(self, steps: Sequence[Step], allowed: Sequence[int], unready: Sequence[int] = ()) -> int:
+        """Takes the steps since the last call. Returns an allowed width that is ready, or else DDP_BITS."""
         self._steps.extend(steps)
         self._summarize()
         self._seconds_since_change += len(steps) * self.step_seconds
@@ -64,11 +65,10 @@ class Tuner:
             return self.bits
         self.has_decided = True
         self._remember()
-        wider = min((bits for bits in allowed if bits > self.bits), default=self.bits)
-        # The forecast for more bits is too hopeful, since the backward pass hides only so much.
-        best = min((bits for bits in allowed if bits <= wider or bits in self._measured), key=self._cost)
-        if best == self.bits and self._affords_trial(wider):
-            best = wider
+        best = self._best(allowed)
+        self.awaited_bits = best if best in unready else None
+        if self.awaited_bits:
+            best = self._best([bits for bits in allowed if bits not in unready] or [DDP_BITS])
         if best != self.bits:
             self.bits = best
             self._has_compressed = True
@@ -76,6 +76,12 @@ class Tuner:
             self._reference = None
             self._seconds_since_change = 0.0
         return best
+
+    def _best(self, allowed: Sequence[int]) -> int:
+        wider = min((bits for bits in allowed if bits > self.bits), default=self.bits)
+        # The forecast for more bits is too hopeful, since the backward pass hides only so much.
+        best = min((bits for bits in allowed if bits <= wider or bits in self._measured), key=self._cost)
+        return wider if best == self.bits and self._affords_trial(wider) else best
 
     def _summarize(self) -> None:
         """Takes medians, which ignore an evaluation or a save. Leaving DDP first takes a wait in every step."""

@@ -16,6 +16,7 @@ from unittest import mock
 import torch
 import torch.distributed as dist
 import unchanged
+from devices import DEVICE, ON_GPU, randn
 from torch import nn
 from torch.distributed.fsdp import CPUOffloadPolicy, MixedPrecisionPolicy, fully_shard
 from unchanged import is_common, whole
@@ -42,7 +43,7 @@ def distance(found, expected):
 class Run(unchanged.Run):
     def __init__(self, model=None, mesh=None, **options):
         model = model or network()
-        mesh = mesh or dist.init_device_mesh("cpu", (dist.get_world_size(),))
+        mesh = mesh or dist.init_device_mesh(DEVICE, (dist.get_world_size(),))
         fully_shard(model[2], mesh=mesh, **options)
         super().__init__(model, fully_shard, mesh=mesh, **options)
         self.weight = model[2].weight
@@ -139,7 +140,8 @@ def edits_take_effect_exactly():
 
     def on_one_rank():
         if dist.get_rank() == 3:
-            shard().numpy()[0, 1:4:2] *= -1
+            unversioned = shard().data if ON_GPU else shard().numpy()
+            unversioned[0, 1:4:2] *= -1
 
     def before_the_update():
         run.backward()
@@ -182,7 +184,7 @@ def swaps_weights_inside_a_pass():
     def run_teacher(*_):
         run.weight.data.neg_()
         with torch.no_grad():
-            run.model[2](torch.zeros(101))
+            run.model[2](torch.zeros(101, device=DEVICE))
         assert run.used.pop().equal(whole(run.weight))
         run.weight.data.neg_()
 
@@ -263,12 +265,12 @@ class WithoutHead(nn.Sequential):
 def runs_its_head_in_chunks():
     """As torchtitan's loss does: outside the model's forward pass, and with backward passes of its own."""
     model = WithoutHead(*network()[:4], nn.Linear(101, 64))
-    head = fully_shard(model[4], mesh=dist.init_device_mesh("cpu", (dist.get_world_size(),)))
+    head = fully_shard(model[4], mesh=dist.init_device_mesh(DEVICE, (dist.get_world_size(),)))
     run = Run(model)
 
     def step():
         run.optimizer.zero_grad()
-        x = torch.randn(16, 16, generator=run.data)
+        x = randn(16, 16, generator=run.data)
         hidden = model(x)
         detached = hidden.detach().requires_grad_()
         head.unshard()
@@ -289,14 +291,14 @@ def reshards_inside_a_machine():
 
 @case
 def offloads():
-    return Run(offload_policy=CPUOffloadPolicy(pin_memory=False)).train(steps=10)
+    return Run(offload_policy=CPUOffloadPolicy(pin_memory=ON_GPU)).train(steps=10)
 
 
 @case
 def tensor_parallel():
     from torch.distributed.tensor.parallel import ColwiseParallel, RowwiseParallel, parallelize_module
 
-    mesh = dist.init_device_mesh("cpu", (2, 2), mesh_dim_names=("data", "tensor"))
+    mesh = dist.init_device_mesh(DEVICE, (2, 2), mesh_dim_names=("data", "tensor"))
     model = parallelize_module(network(160), mesh["tensor"], {"2": ColwiseParallel(), "4": RowwiseParallel()})
     run = Run(model, mesh["data"])
     run.data.manual_seed(mesh["data"].get_local_rank())
@@ -310,10 +312,10 @@ def tensor_parallel():
 @case
 def copy_on_the_host_and_one_message_at_a_time():
     """On the CPU, a clone stands in for the transfer to a GPU."""
-    from gossipgrad._ddp.fsdp import weight_copy
+    from gossipgrad._ddp.fsdp import copied_layer, weight_copy
 
-    transfer = mock.patch.object(weight_copy.CopiedTensor, "on_device", lambda _, values: values.clone())
-    with transfer, mock.patch.object(weight_copy, "_WINDOW_BYTES", 1):
+    transfer = mock.patch.object(copied_layer, "upload", lambda values, device: values.to(device, copy=True))
+    with transfer, mock.patch.object(weight_copy, "WINDOW_BYTES", 1):
         return plain()
 
 
@@ -337,7 +339,7 @@ def without_a_copy():
 def moves_its_model():
     run = Run(network(96)).train(steps=6)
     run.optimizer.zero_grad()
-    run.model.cpu()
+    run.model.cpu().to(DEVICE)
     return run.train(steps=3)
 
 

@@ -40,7 +40,7 @@ def check_shards():
     scatters = [shards.CodedScatter([matrix], *each) for each in settings]
     total = torch.empty_like(rows[0, 0])
     scatters[1].decode(1, torch.stack([scatters[i].encode(1, rows[i])[1] for i in (0, 1)]), rows[1].clone(), total)
-    differences = [shards.CodedDifference(matrix, *each) for each in settings]
+    differences = [shards.CodedDifference([matrix], *each) for each in settings]
     copy = rows[1].clone()
     differences[0].apply(1, torch.stack([differences[i].encode(1, rows[0, i], copy[i]) for i in (0, 1)]), copy)
     torch.testing.assert_close([total, copy], [rows[:, 1].sum(0), rows[0]], atol=0.1, rtol=0)

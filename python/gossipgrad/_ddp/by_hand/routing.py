@@ -6,23 +6,27 @@ All ranks take the same route, since it depends only on that decision and on the
 
 from __future__ import annotations
 
+import contextlib
 import functools
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 import torch
 import torch.distributed as dist
 from torch import Tensor
 
+from .. import torch_private, variants
+from ..groups import order_launches
 from ..layout import find_replicas
 from ..models import eager
 from ..ranks import Ranks, is_known
 from ..setting import VARIABLE, Unavailable, fixed_bits, mode, say
 from .link import FAST_GBITS, measure_gbits
-from .sums import CodedSums
+from .sums import CodedSums, variants_for
 from .work import WorkQueue
 
 _DTYPES = (torch.float32, torch.bfloat16, torch.float16)
+_MAX_CALLS_BETWEEN_POLLS = 64  # While the kernels compile.
 
 
 class Call(NamedTuple):
@@ -38,8 +42,14 @@ class Call(NamedTuple):
     scatters: bool
 
 
-def _choose(ranks: Ranks) -> tuple[CodedSums, str]:
-    """Returns the codec, and the reason to use it. Every rank must call this, and all may raise Unavailable."""
+class _Choice(NamedTuple):
+    machines: list[list[int]]
+    fixed_bits: int | None
+    reason: str
+
+
+def _choose(ranks: Ranks) -> _Choice:
+    """Decides to compress, and begins to compile. Every rank must call this, and all may raise Unavailable."""
     if ranks.size == 1:
         raise Unavailable("the group has one rank")
     if not is_known(ranks.group) or ranks.device.type not in FAST_GBITS:
@@ -54,7 +64,10 @@ def _choose(ranks: Ranks) -> tuple[CodedSums, str]:
         if gbits >= FAST_GBITS[ranks.device.type]:
             raise Unavailable(f"the link is fast, at {gbits:,.1f} Gbit/s")
         reason = f"({VARIABLE}=off keeps them exact). The link carries {gbits:.2g} Gbit/s"
-    return CodedSums(ranks, machines, max(filter(None, widths), default=None)), reason
+    bits = max(filter(None, widths), default=None)
+    # A forced run must repeat bit for bit.
+    variants.prepare(variants_for(ranks.device, bits), waits="compress" in modes)
+    return _Choice(machines, bits, reason)
 
 
 class _Router:
@@ -66,12 +79,29 @@ class _Router:
         self._queue = WorkQueue(device, blocks_host=not self._has_nccl)
         self._sums: CodedSums | None = None
         self._said: set[str] = set()
+        self._ranks = Ranks(group, device)
+        self._calls = 0
+        self._pending: _Choice | None = None  # It waits for its kernels.
+        with self._deciding():
+            self._pending = _choose(self._ranks)
+
+    @contextlib.contextmanager
+    def _deciding(self) -> Iterator[None]:
         try:
-            with torch.inference_mode(False), torch.no_grad(), torch.autocast(device.type, enabled=False):
-                self._sums, reason = _choose(Ranks(group, device))
-            self._say(f"compressing gradients to {self._sums.describe()} {reason}")
+            with torch.inference_mode(False), torch.no_grad(), torch.autocast(self._ranks.device.type, enabled=False):
+                yield
         except Unavailable as error:
             self._say(f"staying on torch's collectives: {error}")
+
+    def _begin_if_compiled(self, choice: _Choice) -> None:
+        self._calls += 1
+        if self._calls & (self._calls - 1) and self._calls % _MAX_CALLS_BETWEEN_POLLS:
+            return
+        with self._deciding():
+            if all(self._ranks.gather(variants.are_ready(variants_for(self._ranks.device, choice.fixed_bits)))):
+                self._pending = None
+                self._sums = CodedSums(self._ranks, choice.machines, choice.fixed_bits)
+                self._say(f"compressing gradients to {self._sums.describe()} {choice.reason}")
 
     def _say(self, text: str) -> None:
         if text not in self._said:
@@ -87,11 +117,16 @@ class _Router:
             return False  # Torch reports the mistake.
         if call.op not in (dist.ReduceOp.SUM, dist.ReduceOp.AVG) or not sums.codes(call.output.shape, shards):
             return False
+        if call.gradients.numel() > sums.max_values:
+            self._say(f"sending tensors of over {sums.max_values:,.0f} values exactly: a GPU has no room to code them")
+            return False
         if call.output.dtype not in _DTYPES:
             self._say(f"sending tensors of {call.output.dtype} exactly")
         return call.output.dtype in _DTYPES
 
     def run(self, call: Call) -> Any:
+        if self._pending:
+            self._begin_if_compiled(self._pending)
         if self._sums and self._is_coded(self._sums, call):
             averages = call.op == dist.ReduceOp.AVG
             # The program may give a tensor other storage while the call is in flight.
@@ -118,7 +153,7 @@ def _obstacle(call: Call, group: Any) -> str:
     for tensor in call.output, call.gradients:
         if type(tensor) not in (Tensor, torch.nn.Parameter) or tensor.layout != torch.strided or tensor.is_meta:
             return "calls on anything but plain, dense tensors"
-    if group in dist.distributed_c10d._world.pg_coalesce_state:
+    if group in torch_private.registry().pg_coalesce_state:
         return "coalesced calls"
     if call.output.is_cuda and torch.cuda.is_current_stream_capturing():
         return "calls in a CUDA graph"  # It would repeat the same random signs in each step.
@@ -133,7 +168,10 @@ def _report(obstacle: str, rank: int) -> None:
 def _route(call: Call) -> Any:
     """Returns what torch's function would."""
     group: Any = dist.group.WORLD if call.group is None else call.group
-    living = dist.distributed_c10d._world.pg_map
+    if reason := torch_private.missing():
+        _report(f"all calls: {reason}", 0)
+        return call.exact()
+    living = torch_private.registry().pg_map
     if not isinstance(group, dist.ProcessGroup) or group not in living:
         return call.exact()
     if obstacle := _obstacle(call, group):
@@ -149,3 +187,4 @@ def _route(call: Call) -> Any:
 
 
 route = eager(_route)
+order_launches()

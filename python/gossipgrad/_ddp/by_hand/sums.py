@@ -16,8 +16,10 @@ from torch import Tensor
 
 from ..._coded.reference import store
 from ..._coded.tiles import Matrix
-from ..compressor import Bucket, check_kernels
+from .. import variants
+from ..compressor import Bucket
 from ..fsdp.collectives import ShardCollectives
+from ..memory import account_of
 from ..optimizers import UNCORRECTED_BITS
 from ..ranks import Ranks
 from ..reducer import Reducer
@@ -28,6 +30,12 @@ _FLAT_BITS = 8  # Neighbours in a flat buffer share a scale, although they may d
 _FLAT_COLUMNS = 64  # The widths of most layers are multiples of this, so their rows keep scales of their own.
 _MIN_STACKED_SIDE = 8  # The scales of a thinner matrix cost over a bit a value.
 _CACHED_SHAPES = 256
+_SCRATCH_BYTES = 16  # For each value of a call: two copies in float32, and the messages.
+_OPTIMIZER_GROWTH = 1.5  # Adam's first step may be yet to come, and takes so many times the weights and gradients.
+
+
+def variants_for(device: torch.device, fixed_bits: int | None) -> set[variants.Variant]:
+    return {variants.Variant(device, torch.float32, fixed_bits or bits) for bits in (UNCORRECTED_BITS, _FLAT_BITS)}
 
 
 def _is_flat(shape: Sequence[int]) -> bool:
@@ -70,10 +78,16 @@ class CodedSums:
         """Raises Unavailable on all ranks if one cannot run the codec."""
         self._bits = fixed_bits or UNCORRECTED_BITS
         self._flat_bits = fixed_bits or _FLAT_BITS
-        for bits in self._bits, self._flat_bits:
-            ranks.everywhere(functools.partial(check_kernels, ranks.device, {torch.float32}, bits))
-        self._reduce_scatter = _ReduceScatter(ranks, machines, list(range(ranks.size)))
-        self._all_reduce = _AllReduce(ranks, machines, is_sharded=False)
+        ranks.everywhere(lambda: variants.check(variants_for(ranks.device, fixed_bits)))
+        account = account_of(ranks.device)
+        if ranks.device.type == "cuda":
+            account.expected_bytes = _OPTIMIZER_GROWTH * torch.cuda.memory_allocated(ranks.device)
+        try:
+            self._reduce_scatter = _ReduceScatter(ranks, machines, list(range(ranks.size)))
+            self.max_values = min(ranks.gather(account.essential_room())) / _SCRATCH_BYTES  # Of one call.
+        finally:
+            account.expected_bytes = 0
+        self._all_reduce = _AllReduce(ranks, machines, is_sharded=False, grid=self._reduce_scatter.grid)
         self._bucket = functools.lru_cache(_CACHED_SHAPES)(self._new_bucket)
 
     def describe(self) -> str:

@@ -20,9 +20,12 @@ from ..._coded.mean import Place
 from ..._coded.shards import CodedDifference, CodedScatter
 from ..._coded.tiles import Matrix
 from ..compressor import MAX_FEEDBACK_BITS, Bucket, Compressor
+from ..groups import Grid
 from ..ranks import Ranks
 from ..setting import Unavailable
-from ..transport import all_gather, all_to_all, new_group
+from ..transport import all_gather, all_to_all
+
+_CACHED_DIFFERENCES = 512  # Each choice of a layer's tensors for one width has its own tables.
 
 
 def _grid(group: Sequence[int], machines: list[list[int]]) -> list[list[int]]:
@@ -47,25 +50,25 @@ class ShardCollectives(Compressor):
         grid = _grid(shard_group, machines)
         machine = next(index for index, row in enumerate(grid) if ranks.rank in row)
         self.place = Place(machine, len(grid), grid[machine].index(ranks.rank), len(grid[machine]))
-        self.difference = functools.cache(functools.partial(CodedDifference, place=self.place, device=ranks.device))
+        new_difference = functools.partial(CodedDifference, place=self.place, device=ranks.device)
+        self.difference = functools.lru_cache(_CACHED_DIFFERENCES)(new_difference)
         by_column = [shard_group.index(rank) for column in zip(*grid) for rank in column]
         self._by_column = torch.tensor(by_column, device=ranks.device)
         self._by_rank = self._by_column.argsort()
         rows = [row for each in grids for row in each]
         columns = [list(column) for each in grids for column in zip(*each)]
-        if any(column != sorted(column) for column in columns):  # Torch sorts the ranks of a new group.
-            raise Unavailable("the ranks are not numbered in the order of the machines")
-        self._row = new_group(ranks, rows)
-        self._column = new_group(ranks, columns)
+        self.grid = Grid(ranks, rows, columns)
+        self._row = self.grid.row
+        self._column = self.grid.column
         self._has_feedback = False
 
     def plan_feedback(self, values: int) -> None:
         """All ranks decide alike, since those that hold the same shard must add the same noise."""
         sent_values = values * (self.place.machines - 1) / self.ranks.size
-        self.budget.request(2 * sent_values * (self.bits <= MAX_FEEDBACK_BITS))
-        self._has_feedback = all(self.ranks.gather(self.budget.granted_bytes > 0))
+        fits = self.feedback.request(2 * sent_values * (self.bits <= MAX_FEEDBACK_BITS))
+        self._has_feedback = all(self.ranks.gather(fits))
         if not self._has_feedback:
-            self.budget.request(0)
+            self.feedback.take(0)
 
     def new_bucket(self, parameters: Sequence[Tensor], shards: Sequence[Matrix]) -> Bucket[CodedScatter]:
         mean = CodedScatter(shards, self.bits, self.place, self.ranks.device)

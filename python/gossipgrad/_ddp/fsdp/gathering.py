@@ -4,37 +4,37 @@
 from __future__ import annotations
 
 import contextlib
-import functools
 import math
 from collections.abc import Iterator
 
 import torch
 from torch import Tensor
 
-from ..compressor import check_kernels
-from ..memory import spare_bytes
+from ..memory import Grant, account_of
 from ..setting import COPY_VARIABLE, copy_place, say
+from ..torch_private import is_in_backward
+from .changes import CHUNK_BYTES
 from .collectives import ShardCollectives
+from .copied_layer import CopiedLayer
 from .layers import Layer
-from .weight_copy import CopiedTensor, WeightCopy, gathered_dtype
+from .weight_copy import WINDOW_BYTES, WeightCopy
 
 _HOST = torch.device("cpu")
 _CAREFUL_PASSES = 2  # These show whether a program edits weights inside its forward pass.
-_SCRATCH_LAYERS = 4  # The buffers of a message take up to so many times the largest gathered layer.
-
-
-def is_in_backward() -> bool:
-    return torch._C._current_graph_task_id() >= 0
+_SCRATCH_COLUMNS = 6  # While a message is applied, so many copies of a layer's column exist, and one in float32.
+_HASH_COPIES = 4  # Of the bytes that are hashed at once.
 
 
 def _fits_host(collectives: ShardCollectives, size: int) -> bool:
-    return size * len(collectives.replicas[0]) <= spare_bytes(_HOST)
+    return size * len(collectives.replicas[0]) <= account_of(_HOST).spare_bytes()
 
 
 class Gathering:
     """Serves the all-gathers of one model. Only they communicate, since a pass without any may be one rank's own."""
 
-    def __init__(self) -> None:
+    def __init__(self, device: torch.device) -> None:
+        self._grant = Grant(device, f"the copy of the weights (none with {COPY_VARIABLE}=host)")
+        self._scratch = Grant(device, f"messages of weights (none with {COPY_VARIABLE}=off)", is_essential=True)
         self.layers: list[Layer] = []
         self.copy_bytes = 0  # On this rank.
         self._used: dict[Layer, None] = {}  # In the order of their first all-gather.
@@ -58,8 +58,8 @@ class Gathering:
             with self._working():
                 self._copy.finish()
 
-    def tensors(self) -> list[CopiedTensor]:
-        return [tensor for layer in self.layers for tensor in layer.copied]
+    def copies(self) -> list[CopiedLayer]:
+        return [layer.copied for layer in self.layers if layer.copied]
 
     @contextlib.contextmanager
     def _working(self) -> Iterator[None]:
@@ -73,17 +73,28 @@ class Gathering:
         """Makes the copy at the first call, and later moves it off a GPU that fills up. Every rank must call this."""
         if self._collectives is None:
             self._begin(collectives)
-        is_crowded = self._home != _HOST and copy_place() == "auto" and spare_bytes(self._home) < 0
-        if is_crowded and _fits_host(collectives, self.copy_bytes):
-            self._home = _HOST
-            with self._working():
-                for tensor in self.tensors():
-                    tensor.rows = tensor.rows.cpu().pin_memory()
+        if self._home == _HOST or copy_place() != "auto" or self._grant.request(self.copy_bytes):
+            return
+        if not _fits_host(collectives, self.copy_bytes):
+            return self._grant.take(self.copy_bytes)
+        self._home = _HOST
+        with self._working():
+            for copied in self.copies():
+                copied.move_to_host()
+
+    def detach(self) -> None:
+        """Drops the copy. Every rank must call this between the same two passes."""
+        self._collectives = None
+        self._copy = None
+        self._home = _HOST
+        self.copy_bytes = 0
+        self._grant.take(0)
+        self._scratch.take(0)
+        for layer in self.layers:
+            layer.copied = None
 
     def _begin(self, collectives: ShardCollectives) -> None:
         ranks = collectives.ranks
-        for bits in (2, 4, 8):
-            ranks.everywhere(functools.partial(check_kernels, ranks.device, {torch.float32}, bits))
         self._collectives = collectives
         verdicts = zip(*ranks.gather([layer.is_plain for layer in self.layers]))
         plain = [layer for layer, verdict in zip(self.layers, verdicts) if all(verdict)]
@@ -94,6 +105,8 @@ class Gathering:
         home = self._find_home(collectives, size)
         homes, places = zip(*ranks.gather((home and home.type, copy_place())))
         if home is None or None in homes:
+            self._grant.take(0)
+            self._scratch.take(0)
             lack = f"rank {homes.index(None)} has no room for {megabytes:,} MB of the copy of the weights"
             return say(f"compressing only gradients: {f'{COPY_VARIABLE}=off' if 'off' in places else lack}")
         self._home = home
@@ -103,22 +116,28 @@ class Gathering:
         with self._working():
             self._copy = WeightCopy(collectives)
             for layer in plain:
-                self._allocate(layer)
+                layer.copied = CopiedLayer(layer.group.fsdp_params, collectives, home)
+
+    def _scratch_bytes(self, collectives: ShardCollectives, size: int) -> int:
+        place = collectives.place
+        shard_bytes = max(layer.shard_bytes for layer in self.layers)
+        float_bytes = 4 * max(layer.shard_values for layer in self.layers)
+        gathered = 2 * place.shares if place.shares > 1 else 0
+        layer = place.machines * ((_SCRATCH_COLUMNS + gathered) * shard_bytes + float_bytes)
+        return layer + 3 * min(size, WINDOW_BYTES) + _HASH_COPIES * min(float_bytes, CHUNK_BYTES)
 
     def _find_home(self, collectives: ShardCollectives, size: int) -> torch.device | None:
         device = collectives.ranks.device
+        scratch = self._scratch_bytes(collectives, size)
         if copy_place() != "auto":
+            self._scratch.request(scratch)
+            self._grant.take(size * (copy_place() == "device"))
             return {"device": device, "host": _HOST}.get(copy_place())
-        shards = collectives.place.machines * collectives.place.shares
-        scratch = _SCRATCH_LAYERS * shards * max(layer.shard_bytes for layer in self.layers)
-        if device != _HOST and size + scratch <= spare_bytes(device):
+        if not self._scratch.request(scratch):
+            return None
+        if device != _HOST and self._grant.request(size):
             return device
         return _HOST if _fits_host(collectives, size) else None
-
-    def _allocate(self, layer: Layer) -> None:
-        assert self._collectives
-        machines = self._collectives.place.machines
-        layer.copied = [CopiedTensor(record, machines, self._home) for record in layer.group.fsdp_params]
 
     def gather(self, layer: Layer, output: Tensor, shard: Tensor) -> bool:
         """Fills the output from the copy, or returns False if FSDP must gather it."""
@@ -129,27 +148,27 @@ class Gathering:
         if shard.nbytes != layer.shard_bytes or (shard.is_cuda and torch.cuda.is_current_stream_capturing()):
             return False
         with self._working():
-            if any(tensor.rows.dtype != gathered_dtype(tensor.record) for tensor in layer.copied):
-                self._allocate(layer)
-            self._refresh(self._copy, layer)
-            column = self._copy.column(layer.copied, output.dtype)
+            if layer.copied.is_outdated:
+                layer.copied = CopiedLayer(layer.group.fsdp_params, self._collectives, self._home)
+            self._refresh(self._copy, layer.copied)
+            column = self._copy.column(layer.copied).view(output.dtype)
         with self._collectives.on_own_stream():
             self._collectives.assemble(column, output)
         return True
 
-    def _refresh(self, copy: WeightCopy, layer: Layer) -> None:
+    def _refresh(self, copy: WeightCopy, layer: CopiedLayer) -> None:
         """Refreshes all layers at the start of a forward pass. Where that may not do, each is refreshed at its use."""
         had_found_stale = copy.has_found_stale
         if self._is_in_forward and not self._is_fresh:
-            copy.refresh([each.copied for each in self._used])
+            copy.refresh([each.copied for each in self._used if each.copied and not each.copied.is_outdated])
             self._is_fresh = True
             self._passes += 1
             if copy.has_found_stale and not had_found_stale:
                 say("an edit of weights inside the last forward pass did not affect that pass; further ones will")
             return
-        is_due = copy.has_found_stale or layer.copied[0].is_new
+        is_due = copy.has_found_stale or layer.tensors[0].is_new
         if self._is_in_forward and not is_due:
-            copy.check(layer.copied)
+            copy.check(layer)
             is_due = self._is_evaluating or self._passes <= _CAREFUL_PASSES
         if is_due or not (self._is_in_forward or is_in_backward()):
-            copy.refresh([layer.copied])
+            copy.refresh([layer])

@@ -19,7 +19,7 @@ from torch import Tensor
 
 from ..._base.dtensor import is_fsdp
 from ..._base.wrapping import wrap
-from .weight_copy import CopiedTensor, gathered_dtype
+from .copied_layer import CopiedLayer, gathered_dtype
 
 
 def groups_of(module: Any) -> list[Any]:
@@ -111,7 +111,7 @@ class Layer:
 
     def __init__(self, module: Any, group: Any, gather: Callable[..., bool], reduce: Callable[..., bool]) -> None:
         self.group = group
-        self.copied: list[CopiedTensor] = []
+        self.copied: CopiedLayer | None = None
         self.bucket: Any = None
         self.bucket_key: object = None  # What the bucket was made for.
         self.reduction = _Collective(group._reduce_scatter_comm, functools.partial(reduce, self))
@@ -128,6 +128,10 @@ class Layer:
             and not hasattr(record._sharded_local_tensor, "fsdp_pre_all_gather")
             for record in self.group.fsdp_params
         )
+
+    @property
+    def shard_values(self) -> int:
+        return sum(each.padded_sharded_param_size.numel() for each in self.group.fsdp_params)
 
     @property
     def shard_bytes(self) -> int:

@@ -12,19 +12,29 @@ import torch
 import torch.distributed as dist
 from torch import Tensor
 
+from ..._coded.tiles import WIDTHS
 from ..layout import find_replicas
 from ..models import Wrapped, eager
+from ..setting import copy_place
 from ..timing import StepTimer
+from ..torch_private import is_in_backward
 from ..tuner import DDP_BITS
+from ..variants import Variant
 from . import layers
+from .changes import ChangeWatch
 from .collectives import ShardCollectives
-from .gathering import Gathering, is_in_backward
-from .weight_copy import CopiedTensor, shard_matrix
+from .copied_layer import CopiedLayer, shard_matrix
+from .gathering import Gathering
+from .weight_copy import MIN_BITS
 
 _WAITING_METHODS = ("unshard", "wait_for_unshard", "post_backward")  # In these, FSDP makes the computing wait.
-# The first forecast of what the copy adds to a step: for each tensor, and as a factor on the codec's time.
-_TENSOR_SECONDS = 0.001
+# The first forecast of what the copy adds to a step: for each layer, and as a factor on the codec's time.
+_LAYER_SECONDS = 0.002
 _CODEC_PASSES = 2
+
+
+def _stepped_ids(optimizer: Any) -> set[int]:
+    return {id(each) for group in optimizer.param_groups for each in group["params"]}
 
 
 class FsdpModel(Wrapped):
@@ -40,7 +50,8 @@ class FsdpModel(Wrapped):
         device = first.device if first.device.type != "cpu" else torch.device("cpu")
         parameters = [each for each in layers.sharded_parameters(root) if each.requires_grad]
         super().__init__(root, parameters, dist.group.WORLD, timer, device)
-        gathering = Gathering()
+        self._layer_count = len(modules)
+        gathering = Gathering(device)
         self._gathering = weakref.ref(gathering)  # It leads to the model, whose hooks own it.
         self._collectives: ShardCollectives | None = None
         self._reductions = 0
@@ -54,6 +65,7 @@ class FsdpModel(Wrapped):
             self.dtypes |= {each.reduce_dtype or each.param_dtype for each in group.fsdp_params} - {None}
             for name in _WAITING_METHODS:
                 setattr(group, name, functools.partial(self._timed, getattr(group, name)))
+        self._max_bucket_values = len(self.shard_group) * max(layer.shard_values for layer in gathering.layers)
         root.register_forward_pre_hook(eager(gathering.before_forward), prepend=True)
         root.register_forward_hook(eager(gathering.after_forward), always_call=True)
         root.register_forward_hook(eager(self._after_forward), prepend=True)
@@ -70,8 +82,21 @@ class FsdpModel(Wrapped):
         assert self.shard_group
         return ShardCollectives(self.ranks, replicas, self.shard_group)
 
-    def codec_seconds(self, machine_ranks: int) -> float:
-        return _CODEC_PASSES * super().codec_seconds(machine_ranks) + _TENSOR_SECONDS * len(self.parameters)
+    def codec_seconds(self, machines: list[list[int]]) -> float:
+        return _CODEC_PASSES * super().codec_seconds(machines) + _LAYER_SECONDS * self._layer_count
+
+    def variants(self, bits: int) -> set[Variant]:
+        widths = [each for each in WIDTHS if each >= max(bits, MIN_BITS) and copy_place() != "off"]
+        return super().variants(bits) | {Variant(self.ranks.device, torch.float32, each) for each in widths}
+
+    def scratch_bytes(self, bits: int, machines: list[list[int]]) -> float:
+        reordered = self._max_bucket_values * max(dtype.itemsize for dtype in self.dtypes)
+        return reordered + super().scratch_bytes(bits, machines) / len(machines[0])
+
+    def detach(self) -> None:
+        self._collectives = None
+        if gathering := self._gathering():
+            gathering.detach()
 
     def reductions(self) -> int:
         return self._reductions
@@ -94,29 +119,34 @@ class FsdpModel(Wrapped):
         gathering.attach(reducer)
         self._collectives = reducer
 
-    def _copied(self, optimizer: Any) -> list[CopiedTensor]:
-        stepped = {id(each) for group in optimizer.param_groups for each in group["params"]}
-        tensors = gathering.tensors() if (gathering := self._gathering()) else []
-        return [tensor for tensor in tensors if id(tensor.record.sharded_param) in stepped]
+    def _copies(self) -> list[CopiedLayer]:
+        return gathering.copies() if (gathering := self._gathering()) else []
+
+    def _watches(self, stepped: set[int]) -> list[ChangeWatch]:
+        watches = [watch for copied in self._copies() for watch in copied.watches]
+        return [watch for watch in watches if any(id(record.sharded_param) in stepped for record in watch.records)]
 
     def before_update(self, optimizer: Any) -> None:
-        for tensor in self._copied(optimizer):
-            tensor.watch.look()
+        for watch in self._watches(_stepped_ids(optimizer)):
+            watch.before_update()
 
     def after_update(self, optimizer: Any) -> None:
-        for tensor in self._copied(optimizer):
-            tensor.watch.accept_update()
-            tensor.is_trained |= tensor.record.sharded_param.requires_grad
+        stepped = _stepped_ids(optimizer)
+        for watch in self._watches(stepped):
+            watch.after_update()
+        for tensor in (each for copied in self._copies() for each in copied.tensors):
+            parameter = tensor.record.sharded_param
+            tensor.is_trained |= id(parameter) in stepped and parameter.requires_grad
 
     def remark(self) -> str:
         gathering = self._gathering()
         if not (gathering and gathering.copy_bytes and self._collectives):
             return ""
-        machine = self._collectives.place.machine
-        norms = [each.norms(each.shard, machine) for each in gathering.tensors() if not (each.is_exact or each.is_new)]
+        pairs = [each for copied in self._copies() for each in copied.norms().items()]
+        norms = [norm for tensor, pair in pairs if not (tensor.is_exact or tensor.is_new) for norm in pair]
         if not norms:
             return ". The weights travel exactly: they are small, pruned, or changed outside optimizer.step()"
-        error = max(lag / size if size else 0 for lag, size in torch.stack(norms).tolist())
+        error = max(lag / size if size else 0 for lag, size in torch.stack(norms).view(-1, 2).tolist())
         return f". The copy of the weights is within {100 * error:.2g}% of each of this rank's shards"
 
     def _timed(self, method: Any, *args: Any, **kwargs: Any) -> Any:

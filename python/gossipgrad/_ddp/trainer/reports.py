@@ -10,13 +10,13 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-import torch.distributed as dist
 from transformers.trainer_callback import TrainerCallback
 
 from ..._protocol.logged_numbers import number
 from ..._protocol.messages import Request
 from ..progress import learning_rate
 from ..setting import is_job
+from ..torch_private import default_store
 from ..worker_link import machine_ranks
 from ..workers import Workers
 
@@ -91,7 +91,7 @@ class ReportProgress(TrainerCallback):  # type: ignore[misc]
         key = f"gossipgrad/saved/{os.environ.get('GROUP_RANK')}/{self._step}"
         deadline = time.monotonic() + _SAVE_SKEW_SECONDS
         with contextlib.suppress(RuntimeError, ValueError):  # The store has ended with rank 0.
-            store = dist.distributed_c10d._get_default_store()
+            store = default_store()
             arrived = store.add(key, 1)
             while arrived % ranks and self._workers.has_link and time.monotonic() < deadline:
                 time.sleep(_POLL_SECONDS)
