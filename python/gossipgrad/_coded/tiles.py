@@ -121,6 +121,7 @@ class Table:
         self.message_bytes = message_bytes
         self.part_count = len(parts)
         self.tiles = [tile for part in parts for tile in part]
+        self.max_blocks = max((tile.blocks for tile in self.tiles), default=0)
         self.feedback_values = 0
         entries = []
         for index, part in enumerate(parts):
