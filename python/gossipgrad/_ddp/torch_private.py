@@ -75,7 +75,7 @@ def on_out_of_memory(callback: Callable[..., None]) -> None:
         _torch._C._cuda_attach_out_of_memory_observer(callback)
 
 
-def default_store() -> dist.Store:
+def default_store() -> Any:
     return dist.distributed_c10d._get_default_store()
 
 

@@ -44,7 +44,7 @@ def prepare(variants: Iterable[Variant], waits: bool = False) -> None:
     on_gpus = [variant for variant in variants if variant.device.type == "cuda"]
     for variant in on_gpus:
         if variant not in _compilations:
-            _compilations[variant] = done = Future()
+            _compilations[variant] = done = Future[None]()
             threading.Thread(target=_compile, args=(variant, done), name="gossipgrad-compiler", daemon=False).start()
     if waits:
         wait([_compilations[variant] for variant in on_gpus], _MAX_COMPILE_SECONDS)

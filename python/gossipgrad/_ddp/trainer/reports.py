@@ -96,5 +96,5 @@ class ReportProgress(TrainerCallback):  # type: ignore[misc]
             while arrived % ranks and self._workers.has_link and time.monotonic() < deadline:
                 time.sleep(_POLL_SECONDS)
                 arrived = store.add(key, 0)
-            return arrived % ranks == 0
+            return bool(arrived % ranks == 0)
         return False
