@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Callable
-from typing import Any, cast
+from typing import Any
 
 import accelerate
 import torch
@@ -13,7 +13,7 @@ from accelerate import Accelerator, DistributedType, PartialState
 from accelerate.data_loader import BatchSamplerShard
 from accelerate.state import AcceleratorState
 
-from .._base.device import select_device
+from .._base.device import has_chosen_gpu, select_device
 from .._base.imports import after_import
 from .._session import adapter_hint
 from . import collectives, member
@@ -80,7 +80,7 @@ def _distribute(state: dict[str, Any]) -> None:
     if world.is_entered and state.get("distributed_type") == DistributedType.NO:
         collectives.init_group_of_one()
         state.update(distributed_type=DistributedType.MULTI_CPU, backend="gloo", is_single=True)
-        if state["device"] == torch.device("cuda") and not cast(Any, torch.cuda).is_initialized():
+        if state["device"] == torch.device("cuda") and not has_chosen_gpu():
             state["device"] = select_device()
 
 

@@ -6,7 +6,7 @@ import os
 
 import torch
 
-from .errors import LaunchError
+from .errors import LaunchError, UsageError
 
 
 def environment_number(variable: str, default: int) -> int:
@@ -41,6 +41,19 @@ def gpu_id(device: torch.device) -> str:
 def device_name(device: torch.device) -> str:
     """For people."""
     return f"{device} ({torch.cuda.get_device_name(device)})" if device.type == "cuda" else str(device)
+
+
+def has_chosen_gpu() -> bool:
+    """Returns whether the script has selected a GPU or holds tensors on one. A mere query of CUDA is no choice."""
+    is_started: bool = torch.cuda.is_initialized()  # type: ignore[no-untyped-call]
+    return is_started and (torch.cuda.current_device() != 0 or torch.cuda.memory_allocated() > 0)
+
+
+def require_own_gpu(device: torch.device) -> None:
+    """Raises UsageError if a framework has taken the current GPU, and that is the first one in every worker."""
+    on_first_gpu = device == torch.device("cuda") and torch.cuda.current_device() == 0
+    if on_first_gpu and local_rank() % torch.cuda.device_count():
+        raise UsageError("this machine's workers would all use its first GPU: pass --processes, the GPUs of a worker")
 
 
 def select_device() -> torch.device:

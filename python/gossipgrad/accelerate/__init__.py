@@ -15,7 +15,7 @@ from torch.utils.data import DataLoader
 from .._adapter import accelerate_state
 from .._adapter.member import Member, Opaque, Part, refuse
 from .._adapter.world import world
-from .._base.device import local_rank
+from .._base.device import require_own_gpu
 from .._base.errors import UsageError, require_count
 from ._accelerator import AcceleratorState, Replica
 from ._evaluation import Evaluations
@@ -47,10 +47,7 @@ def prepare(accelerator: Any, *objects: Any, epochs: int, pace: bool | None = No
     models, optimizers, loaders, schedulers = ([each for each in objects if isinstance(each, kind)] for kind in kinds)
     if not (models and optimizers and loaders):
         raise UsageError("gossipgrad.accelerate.prepare() needs the model, the optimizer and the DataLoader at once")
-    # Outside torch.distributed, Accelerate takes the current GPU, which is the first one in every worker.
-    on_first_gpu = accelerator.device == torch.device("cuda") and torch.cuda.current_device() == 0
-    if on_first_gpu and local_rank() % torch.cuda.device_count():
-        raise UsageError("this machine's workers would all use its first GPU: pass --processes, the GPUs of a worker")
+    require_own_gpu(accelerator.device)
     refuse({"split_batches": accelerator.split_batches})
     refuse({"DeepSpeed or Megatron": accelerator.distributed_type in ("DEEPSPEED", "MEGATRON_LM")})
     accelerate_state.enter()

@@ -21,6 +21,7 @@ from .._adapter import accelerate_state
 from .._adapter.feed import Feed
 from .._adapter.member import Member, check_version, refuse, runs_alone
 from .._adapter.world import Scope, world
+from .._base.device import require_own_gpu
 from .._base.errors import UsageError, VersionError
 from ._callbacks import Flow, StepEnd
 
@@ -71,6 +72,7 @@ def _adapt(trainer: Any, member: Member) -> None:
     refuse(refused)
     if args.n_gpu > 1:
         raise UsageError(f"DataParallel would span {args.n_gpu} GPUs here: pass --processes, the GPUs of a worker")
+    require_own_gpu(args.device)
     if len(inspect.signature(trainer.set_initial_training_values).parameters) != 2:
         raise VersionError(f"transformers {transformers.__version__} is too old: install 'gossipgrad[transformers]'")
     check_version(transformers)
