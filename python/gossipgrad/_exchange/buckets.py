@@ -22,7 +22,8 @@ class Buckets:
     """
 
     def __init__(self, replica: Replica, shared: torch.Tensor, size: int, send: Send) -> None:
-        """`shared` has all gradients, and a bucket `size` of them."""
+        """`shared` has all gradients, and a bucket `size` of them. It is pinned until close()."""
+        self.size = size
         self._replica, self._weights, self._shared, self._send = replica, replica.model.weights, shared, send
         self._bus = Bus(next(iter(self._weights.values())))
         self._bus.pin(shared)
@@ -30,6 +31,9 @@ class Buckets:
         self._hosts = [shared[start : start + size] for start in starts]
         self._spans = [list(replica.spans(start, start + size)) for start in starts]
         self.begin_step()
+
+    def close(self) -> None:
+        self._bus.unpin(self._shared)
 
     def begin_step(self) -> None:
         self.sent: set[str] = set()

@@ -49,7 +49,7 @@ def has_hook(weight: Any) -> bool:
 
 
 class _OwnHook(functools.partial[None]):
-    """Marks this module's hooks, which stay on the weights of an earlier training."""
+    """Marks this module's hooks, which stay on the weights if an earlier training has not ended."""
 
 
 def _sparse(name: str) -> UsageError:
@@ -64,7 +64,8 @@ class Gradients:
         self._flags = torch.frombuffer(memory, dtype=torch.float32, count=count, offset=opened["scratch"])
         first = opened["gradients"][0]
         region = torch.frombuffer(memory, dtype=torch.float32, count=(opened["scratch"] - first) // 4, offset=first)
-        self._buckets_of = functools.cache(lambda size: Buckets(replica, region, size, send))
+        self._new_buckets = lambda size: Buckets(replica, region, size, send)
+        self._pinned_buckets: Buckets | None = None
         self._fits_bus = fits_bus(self._weights.values())
         self._buckets: Buckets | None = None  # if this step has them
         self._model, self._mirrored, self._stays = replica.model, bool(replica.mirrored), False
@@ -72,9 +73,26 @@ class Gradients:
         self._queued = self._exchanged = self._abandoned = self._in_closure = False
         self._sample = Sample(self._shared.values())
         self.own: float | None = None  # the sum of a sample of this step's own gradients; None if it had none
+        self._hooks = []
         weight: Any  # torch has no types for this method
         for name, weight in self._weights.items():
-            weight.register_post_accumulate_grad_hook(_OwnHook(self._on_gradient, name))
+            self._hooks.append(weight.register_post_accumulate_grad_hook(_OwnHook(self._on_gradient, name)))
+
+    def close(self) -> None:
+        """Lets go of the model and the pinned memory. Python's collector cannot free a cycle through the hooks."""
+        for hook in self._hooks:
+            hook.remove()
+        if self._pinned_buckets:
+            self._pinned_buckets.close()
+
+    def _buckets_of(self, size: int) -> Buckets:
+        """Returns the buckets of that size. All sizes use the same memory, which CUDA pins only once."""
+        if self._pinned_buckets:
+            if self._pinned_buckets.size == size:
+                return self._pinned_buckets
+            self._pinned_buckets.close()
+        self._pinned_buckets = self._new_buckets(size)
+        return self._pinned_buckets
 
     def begin_step(self, bucket_size: int, alone: bool) -> None:
         self._stays = alone and self._mirrored

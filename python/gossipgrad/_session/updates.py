@@ -70,6 +70,8 @@ class Updates:
         """From here on, the optimizers are the script's alone."""
         self._is_over = True
         self.set_batch(None)
+        if self.gradients:
+            self.gradients.close()
         for correction in self._corrections:
             correction.workers = 1
             getattr(correction, "averages", {}).clear()
