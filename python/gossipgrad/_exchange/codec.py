@@ -1,15 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Encodes fragments of the weights, and adds the messages of others, on the weights' device.
 
-Nothing here waits for the device. docs/formats/script-protocol.md#slots has the format. The unit of work is a chunk:
-as many blocks of one type as the scratch holds, of any number of tensors. Under FSDP a process works on the blocks of
-its own shards.
+Nothing here waits for the device, unless FSDP offloads the weights. docs/formats/script-protocol.md#slots has the
+format. The unit of work is a chunk: as many blocks of one type as the scratch holds, of any number of tensors. Under
+FSDP a process works on the blocks of its own shards.
 """
 
 from __future__ import annotations
 
 import random
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from itertools import accumulate
 from typing import Any, NamedTuple
 
@@ -29,6 +29,7 @@ _HEADER = 64  # bytes
 _BLOCK = 64  # values; in int8 they share an exponent
 _MAX_VECTOR = 1 << 16
 _EXACT_SHARE = 0.02
+_MAX_STAGED_BYTES = 1 << 24  # A model is offloaded because its GPU has little room.
 _INSPECT_EVERY = 8  # mixes of a fragment
 _TYPES = {"bf16": torch.bfloat16, "fp16": torch.float16, "int8": torch.int8}
 # The holders of a block's values: every process has all; this process alone has them; the shards of several meet in it.
@@ -219,6 +220,7 @@ class Codec:
         first = next(iter(weights.values()))
         sharded: Any = next(filter(is_sharded, weights.values()), None)
         self._group = None if sharded is None else sharded.device_mesh.get_group()
+        self._group_device_type = first.device.type if sharded is None else sharded.device_mesh.device_type
         types = _wire_types(weights, encoding)
         layouts = [_lay_out(replica, types, *fragment) for fragment in fragments]
         self.sizes = [max((section.end for section in layout), default=_HEADER) for layout in layouts]
@@ -317,7 +319,7 @@ class Codec:
             exponents.view(torch.float32).div_(126.99)
             exponents.bitwise_right_shift_(23).add_(1)
             if chunk.holders == _SPLIT:
-                dist.all_reduce(exponents, dist.ReduceOp.MAX, self._group)
+                self._reduce(dist.all_reduce, exponents, dist.ReduceOp.MAX)
             _put(section.exponents(message), rows, exponents)
             # A value's dither follows from its place in the message, wherever it is in the scratch.
             if isinstance(rows, slice):
@@ -331,6 +333,16 @@ class Codec:
             values = torch.clamp(values, -limit, limit, out=spare)
         _put(section.values(message), rows, values)
 
+    def _reduce(self, collective: Callable[..., object], vector: Tensor, *arguments: object) -> None:
+        """Reduces in place over the group. NCCL cannot reach offloaded shards, so their vectors visit the GPU."""
+        if vector.device.type == self._group_device_type:
+            collective(vector, *arguments, group=self._group)
+            return
+        for piece in torch.split(vector, _MAX_STAGED_BYTES // vector.itemsize):
+            staged = piece.to(self._group_device_type)
+            collective(staged, *arguments, group=self._group)
+            piece.copy_(staged)
+
     def _clear(self, fragment: int, message: Tensor) -> None:
         if self._group is not None:
             message[: self.sizes[fragment]].zero_()
@@ -339,10 +351,10 @@ class Codec:
         """Writes the header. Process 0 has the message only after all others have written their parts."""
         sums = torch.stack([square] if distance is None else [square, distance])
         if self._group is not None:
-            dist.all_reduce(sums, group=self._group)
+            self._reduce(dist.all_reduce, sums)
             # Each process has zeros for the bytes of others, or the same bytes. Were each to download its own shards
             # to the slot, that would take one copy for each tensor.
             leader = min(dist.get_process_group_ranks(self._group))
-            dist.reduce(message[_HEADER : self.sizes[fragment]], leader, dist.ReduceOp.MAX, self._group)
+            self._reduce(dist.reduce, message[_HEADER : self.sizes[fragment]], leader, dist.ReduceOp.MAX)
         sums[0].sqrt_()
         message[:_HEADER].view(torch.float32).fill_(-1)[: len(sums)].copy_(sums)
