@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import functools
 import math
-from typing import cast
+from concurrent.futures import Future, ThreadPoolExecutor
+from typing import Any, cast
 
 import torch
 from torch import Tensor
@@ -144,10 +145,20 @@ def check(device: torch.device) -> None:
 
 
 @functools.cache
-def failure_on(device: torch.device) -> str:
-    """Returns why the kernel cannot be used, or nothing. The first call compiles it."""
+def start(device: torch.device) -> Future[str]:
+    """Compiles and checks the kernel on a thread, once. The result says why it cannot be used, or is empty."""
+    executor = ThreadPoolExecutor(1, "gossipgrad-compiler")
+    failure = executor.submit(_failure_on, device)
+    executor.shutdown(wait=False)
+    return failure
+
+
+def _failure_on(device: torch.device) -> str:
+    cuda: Any = torch.cuda
     try:
-        with torch.no_grad(), torch.autocast(device.type, enabled=False):
+        cuda.set_device(device)  # A new thread would otherwise make a context on GPU 0.
+        # On the script's stream, each of the check's many waits would last for a step.
+        with torch.no_grad(), cuda.stream(cuda.Stream(device)):
             check(device)
     except Exception as error:  # A missing library, Triton's compiler and the driver all have their own.
         return f"{type(error).__name__}: {error}"

@@ -7,6 +7,7 @@ shards, and reads and writes only those in the slots. A *row* is a block that th
 
 from __future__ import annotations
 
+import concurrent.futures
 import mmap
 from collections.abc import Iterator, Sequence
 from typing import Any
@@ -28,6 +29,7 @@ from .sign_state import RECORD, Blocks, Chunk, SignState
 STATE_BYTES = 6.5  # a parameter
 _SCRATCH_BYTES = 200e6
 _FUSED_ROWS = 1 << 19  # One launch takes so many. Their answers are 38 MB of the scratch.
+_COMPILER_SECONDS = 300
 _PEAK_MARGIN = 1.1  # for what the allocator cannot use
 
 
@@ -83,27 +85,40 @@ class Signs:
         self._rows, self._exact_rows = self._row(attach["blocks"]), self._row(attach["exact_blocks"])
         self._writes = replica.model.group.rank == 0 or replica.model.is_sharded
         self._bus = Bus(next(iter(replica.model.weights.values())))
-        fuses = self._bus.is_cuda and self._all_can_fuse()
+        self._self_test = sign_self_test.start(self._bus.device) if self._bus.is_cuda else None
         try:
             self._state = state = SignState(replica.model.weights, entries, self._exact_rows)
-            max_rows = max(_FUSED_ROWS, state.max_rows) if fuses else state.max_rows
+            max_rows = max(_FUSED_ROWS, state.max_rows) if self._self_test else state.max_rows
             self._answers = state.new_blocks(min(self._rows, max_rows), min(self._exact_rows, state.max_rows))
         except torch.cuda.OutOfMemoryError:
             raise UsageError(
                 f"{self._bus.device} has no room for the {STATE_BYTES * BLOCK * self._rows / 1e9:.2f} GB that "
                 "sign-mean keeps beside the weights: use a smaller batch, or set exchange.algorithm to gossip-grad"
             ) from None
-        self._fused = FusedStep(state) if fuses else None
+        self._fused: FusedStep | None = None
+        self._fuse_when_ready()
         self._reset([[0, attach["blocks"]]])
         self._bus.pin(self._memory)
 
-    def _all_can_fuse(self) -> bool:
-        """The kernel rounds in its own way, and the processes of a worker must keep equal weights."""
+    def _fuse_when_ready(self) -> None:
+        """Takes the kernel once it has passed its self-test. Until then, torch's operations take the steps.
+
+        The kernel rounds in its own way. So all processes of a worker switch in the same step, and a script that has
+        asked torch for repeatable results waits for the compiler.
+        """
+        if self._self_test is None:
+            return
+        if torch.are_deterministic_algorithms_enabled():
+            concurrent.futures.wait([self._self_test], _COMPILER_SECONDS)
         group = self._replica.model.group
-        failures = [each for each in group.gather(sign_self_test.failure_on(self._bus.device)) if each]
-        if failures and group.rank == 0:
-            warn(f"sign-mean takes slower steps, because its Triton kernel has failed its self-test: {failures[0]}")
-        return not failures
+        results = group.gather(self._self_test.result() if self._self_test.done() else None)
+        if failure := next(filter(None, results), ""):
+            self._self_test = None
+            if group.rank == 0:
+                warn(f"sign-mean takes slower steps, because its Triton kernel has failed its self-test: {failure}")
+        elif None not in results:
+            self._self_test = None
+            self._fused = FusedStep(self._state)
 
     def close(self) -> None:
         self._bus.unpin(self._memory)
@@ -148,6 +163,7 @@ class Signs:
     def _step(self, keys: Message) -> None:
         answered, sent = (range(*map(self._row, keys[name])) for name in ("answered", "sent"))
         followers = self._replica.followers()
+        self._fuse_when_ready()
         fused = self._fused if self._fused and self._fused.locate(followers) else None
         self._state.positive.begin_pass()
         borders = [answered.start, answered.stop, sent.start, sent.stop]

@@ -12,6 +12,7 @@ import math
 import os
 import sys
 import types
+from concurrent.futures import Future
 from pathlib import Path
 
 import torch
@@ -19,6 +20,7 @@ from torch.utils._python_dispatch import TorchDispatchMode
 from torch.utils._pytree import tree_leaves, tree_map_only
 
 from gossipgrad._base import staging
+from gossipgrad._exchange import sign_self_test
 
 sys.path.append(str(Path(__file__).parents[1]))
 from fake_worker import Worker
@@ -78,9 +80,8 @@ def pretend_cuda():
 
 def count_kernel():
     sys.modules.pop("triton", None)  # The tests' sitecustomize hides it.
-    from gossipgrad._exchange import sign_kernel, sign_self_test
+    from gossipgrad._exchange import sign_kernel
 
-    sign_self_test.check = id
     sign_kernel.step_kernel.run = lambda *_, **__: counts.update(["launches", "kernels"])
 
 
@@ -127,6 +128,9 @@ for weight in model:
     optimizer.state[weight] = {"step": torch.tensor(99.0), **moments}
 if sys.argv[1] == "fused":
     count_kernel()
+self_test = Future()
+self_test.set_result("" if sys.argv[1] == "fused" else "Triton is missing")
+sign_self_test.start = lambda _: self_test
 pretend_cuda()
 steps = int(sys.argv[2])
 with Count(), SignWorker(size=2, mix_steps=0.25) as worker:
