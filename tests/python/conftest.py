@@ -1,39 +1,30 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Lets the tests' scripts fork from a process that has torch loaded.
+"""Lets the tests' scripts fork from a process that has torch loaded, and gives them GPUs.
 
 A forked script has another pid and parent than its launcher sees. So the scripts of a test marked `plain` or `long`
 start as a user's do, and so do all with TEST_PLAIN=1. With an empty TEST_PLAIN, all fork. These names lack the
-prefix GG_, because a worker hides such variables from its script.
+prefix GG_, because a worker hides such variables from its script. On the mock GPU, long tests fork too.
 """
 
 import contextlib
 import os
-import socket
-import subprocess
-import sys
-from pathlib import Path
 
+import gpus
 import pytest
+from fork_start import start_fork_server
 
 
 def pytest_configure(config):
-    config.addinivalue_line("markers", "long: runs in `scripts/test scripts`")
+    config.addinivalue_line("markers", "long: runs in `scripts/test scripts gpu-scripts`")
     config.addinivalue_line("markers", "plain: its scripts do not fork from a server")
-
-
-def start_fork_server(address):
-    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as listener:
-        listener.bind(address)
-        listener.listen()
-        command = [sys.executable, "-u", Path(__file__).with_name("fork_server.py"), str(listener.fileno())]
-        environment = dict(os.environ, GG_TEST_TOKEN="-" * 64)
-        return subprocess.Popen(command, stdin=subprocess.PIPE, pass_fds=[listener.fileno()], env=environment)
+    config.addinivalue_line("markers", "gpu(count, mock_only=False): its scripts get so many GPUs")
 
 
 @pytest.fixture(scope="session", autouse=True)
-def fork_servers(tmp_path_factory):
+def fork_servers(request, tmp_path_factory):
+    uses_cpu = not all(item.get_closest_marker("gpu") for item in request.session.items)
     with contextlib.ExitStack() as stack:
-        if not os.environ.get("TEST_PLAIN") and "TEST_FORK_SERVERS" not in os.environ:
+        if uses_cpu and not os.environ.get("TEST_PLAIN") and "TEST_FORK_SERVERS" not in os.environ:
             addresses = [str(tmp_path_factory.mktemp("fork") / "socket") for _ in range(2)]
             for address in addresses:
                 stack.enter_context(start_fork_server(address))
@@ -44,6 +35,35 @@ def fork_servers(tmp_path_factory):
 
 @pytest.fixture(autouse=True)
 def plain_processes(request, monkeypatch):
-    is_marked = request.node.get_closest_marker("plain") or request.node.get_closest_marker("long")
+    marks = {mark.name for mark in request.node.iter_markers()}
+    is_marked = "plain" in marks or ("long" in marks and "gpu" not in marks)
     if is_marked and "TEST_PLAIN" not in os.environ:
         monkeypatch.setenv("TEST_PLAIN", "1")
+
+
+@pytest.fixture(scope="session")
+def mock_server():
+    with gpus.mock_server() as variables:
+        yield variables
+
+
+@pytest.fixture(scope="session")
+def use_gpus(request):
+    """Does for a block what the mark `gpu` does for a test."""
+
+    def use(count, mock_only=False):
+        if not gpus.real_gpus():
+            return gpus.on_mock(request.getfixturevalue("mock_server"), count)
+        if mock_only or count > len(gpus.real_gpus()):
+            needed = "the mock GPU" if mock_only else f"{count} GPUs"
+            pytest.skip(f"it needs {needed}; CUDA_VISIBLE_DEVICES=-1 runs it on the mock")
+        return gpus.on_real_gpus(count)
+
+    return use
+
+
+@pytest.fixture(autouse=True)
+def marked_gpus(request, use_gpus, plain_processes):
+    mark = request.node.get_closest_marker("gpu")
+    with use_gpus(*mark.args, **mark.kwargs) if mark else contextlib.nullcontext():
+        yield

@@ -6,6 +6,7 @@
 It ends with its standard input. It loads neither gossipgrad nor Lightning, which read the environment at their import.
 """
 
+import atexit
 import builtins
 import contextlib
 import ctypes
@@ -20,6 +21,7 @@ import signal
 import socket
 import sys
 import tempfile
+import threading
 import types
 
 import numpy.random
@@ -119,10 +121,38 @@ def run_as_main(arguments):
             exec(code, vars(main))
 
 
+def forget_missing_gpus():
+    """Clears what the libraries have cached at their import, when the mock showed them no GPU."""
+    for name in ("torch.utils._triton", "transformers.utils.import_utils"):
+        for function in list(vars(sys.modules[name]).values()):
+            if hasattr(function, "cache_clear"):
+                function.cache_clear()
+
+
+def run_without_unloading(arguments):
+    """Skips the interpreter's teardown, in which Triton would list all objects that gc.freeze() has kept as leaks."""
+    code = 0
+    try:
+        run_as_main(arguments)
+    except SystemExit as stop:
+        if not isinstance(stop.code, int | None):
+            raise
+        code = stop.code or 0
+    except Exception as error:
+        sys.last_value = error
+        sys.excepthook(*sys.exc_info())
+        code = 1
+    threading._shutdown()
+    atexit._run_exitfuncs()
+    os._exit(code)
+
+
 def main():
     for module in PRELOADED:
         with contextlib.suppress(ModuleNotFoundError):  # The environments of older torch lack the frameworks.
             importlib.import_module(module)
+    if "mock_cuda" in sys.modules:
+        forget_missing_gpus()
     gc.freeze()
     request, descriptors = serve(socket.socket(fileno=int(sys.argv[1])))
     os.setsid()
@@ -134,7 +164,8 @@ def main():
     sys.orig_argv = request["command"]
     torch.default_generator.seed()
     numpy.random.seed()
-    run_as_main(request["arguments"])
+    run = run_without_unloading if "mock_cuda" in sys.modules else run_as_main
+    run(request["arguments"])
 
 
 if __name__ == "__main__":

@@ -18,6 +18,8 @@ SCRIPTS = os.path.join(os.path.dirname(os.path.dirname(__file__)), "scripts")
 
 def loads_torch(arguments):
     match arguments:
+        case [first, *_] if "MOCK_CUDA_BUILD" in os.environ:  # The mock loads torch into every program.
+            return first in ("-m", "-c") or not first.startswith("-")
         case ["-m", module, *_]:
             return module in LAUNCHERS
         case ["-c", code, *_]:
