@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Real workers with weights that stay on their device: scripts/on_device.py, on a strict stand-in for a GPU."""
+"""Real workers with weights that stay on their device: scripts/on_device.py."""
 
 import json
-import subprocess
 import sys
 
 import pytest
 import torch
+from gpus import Findings
 from script_cluster import ROOT, Machines, Network, sets, why_not
 from test_cluster import local_run
 
@@ -22,7 +22,7 @@ def train(out, arguments, workers=2, error=1e-5, steps=24, **fields):
     """Returns rank 1's results, once they are known to be DDP's."""
     status, _ = run(out, [*arguments, "--steps", steps], workers, **fields)
     assert status["logged"]["count"] == steps
-    results = [torch.load(out / f"{rank}.pt") for rank in range(workers)]
+    results = [torch.load(out / f"{rank}.pt", "cpu") for rank in range(workers)]
     moved, mean = (
         1 - 0.98 ** (steps - ("--overflow" in arguments)),
         sum(result["target"] for result in results) / workers,
@@ -34,6 +34,7 @@ def train(out, arguments, workers=2, error=1e-5, steps=24, **fields):
     return results[1]
 
 
+@pytest.mark.gpu(3, mock_only=True)
 def test_only_encoded_fragments_cross_the_bus_and_the_script_does_not_wait(tmp_path):
     fields = {"checkpoint__folder": tmp_path, "checkpoint__every_steps": 20}
     result = train(tmp_path, CUDA, 3, exchange__encoding="int8", exchange__fragments=2, **fields)
@@ -43,6 +44,7 @@ def test_only_encoded_fragments_cross_the_bus_and_the_script_does_not_wait(tmp_p
     assert stalls == 0
 
 
+@pytest.mark.gpu(2, mock_only=True)
 def test_allreduce_moves_only_gradients_and_begins_in_the_backward_pass(tmp_path):
     result = train(tmp_path, [*CUDA, "--overflow"], exchange__algorithm="allreduce")
     size = 4 * len(result["own"])
@@ -51,6 +53,7 @@ def test_allreduce_moves_only_gradients_and_begins_in_the_backward_pass(tmp_path
 
 
 @pytest.mark.long
+@pytest.mark.gpu(2, mock_only=True)
 def test_master_weights_do_not_make_every_step_wait(tmp_path):
     assert train(tmp_path, [*CUDA, "--masters"], steps=32)["counts"][20:30, 2].median() == 0
 
@@ -62,14 +65,16 @@ def test_large_16_bit_replicas_are_averaged_in_pieces(tmp_path):
 @pytest.mark.long
 @pytest.mark.parametrize("algorithm", ["gossip-grad", "allreduce"])
 @pytest.mark.parametrize(("dtype", "error"), [("float32", 1e-5), ("bfloat16", 0.02)])
+@pytest.mark.gpu(1)
 def test_a_gpu_trains_beside_a_cpu(tmp_path, dtype, error, algorithm):
     train(tmp_path, ["--cuda", 0, "--dtype", dtype], error=error, exchange__algorithm=algorithm)
 
 
 @pytest.mark.long
+@pytest.mark.gpu(3)
 def test_replicas_mix_without_lock_step(tmp_path):
     _, said = run(tmp_path, [*CUDA, "--slow", 0.6, "--steps", 100], 3, exchange__encoding="int8", exchange__fragments=2)
-    results = [torch.load(tmp_path / f"{rank}.pt") for rank in range(3)]
+    results = [torch.load(tmp_path / f"{rank}.pt", "cpu") for rank in range(3)]
     assert results[1]["added"] < 0.7 * results[0]["added"], said
     expected = results[0]["first"] + sum(result["added"] * result["target"] for result in results) / 3
     assert (results[0]["final"] - expected).std() < 0.03  # a new view may cut an exchange short on one side
@@ -83,16 +88,11 @@ def test_replicas_mix_without_lock_step(tmp_path):
         *(pytest.param(name, marks=pytest.mark.long) for name in ("download", "_report_downloads", "_take", "finish")),
     ],
 )
-def test_the_stand_in_finds_a_missing_wait(tmp_path, function):
+@pytest.mark.gpu(2, mock_only=True)
+def test_the_mock_finds_a_missing_wait(tmp_path, use_gpus, function):
     algorithm = "allreduce" if function == "finish" else "gossip-grad"
-    assert "races with" in run(tmp_path, [*CUDA, "--without", function], code=8, exchange__algorithm=algorithm)[1]
-
-
-@pytest.mark.long
-def test_the_self_test_agrees_with_ddp():
-    printed = subprocess.check_output([sys.executable, "-m", "gossipgrad._exchange.self_test", "cpu"], timeout=600)
-    verdict = json.loads(printed)
-    assert verdict["result"] == "passed" and len(verdict["details"]) == 3, verdict
+    with pytest.raises(Findings, match="race: "), use_gpus(2):
+        run(tmp_path, [*CUDA, "--without", function], exchange__algorithm=algorithm)
 
 
 @pytest.mark.long

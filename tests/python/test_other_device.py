@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Adapters and groups on a device that is not the CPU (scripts/other_device.py), and a worker's choice of GPUs."""
+"""Adapters and groups on GPUs (scripts/on_other_device.py), and a worker's choice of GPUs."""
 
 import json
 import sys
@@ -19,10 +19,10 @@ SCRIPT = [sys.executable, ROOT / "tests/python/scripts/on_other_device.py"]
 @pytest.mark.parametrize(
     ("way", "fields"),
     [
-        ("group", {"script__processes": 2}),
-        ("accelerate", {"exchange__algorithm": "allreduce"}),
-        pytest.param("transformers", {}, marks=pytest.mark.long),
-        pytest.param("lightning", {}, marks=pytest.mark.long),
+        pytest.param("group", {"script__processes": 2}, marks=pytest.mark.gpu(4)),
+        pytest.param("accelerate", {"exchange__algorithm": "allreduce"}, marks=pytest.mark.gpu(2, mock_only=True)),
+        pytest.param("transformers", {}, marks=[pytest.mark.gpu(2), pytest.mark.long]),
+        pytest.param("lightning", {}, marks=[pytest.mark.gpu(2), pytest.mark.long]),
     ],
 )
 def test_no_tensor_leaves_the_device_and_none_is_uploaded_twice(tmp_path, way, fields):
@@ -32,6 +32,7 @@ def test_no_tensor_leaves_the_device_and_none_is_uploaded_twice(tmp_path, way, f
     assert way != "accelerate" or 1 <= results[0]["uploads"] < 1.5
 
 
+@pytest.mark.gpu(1)
 @pytest.mark.plain  # The script signals its parent.
 def test_lightning_leaves_a_checkpoint_before_it_moves_the_model(tmp_path):
     with ScriptCluster(1) as cluster:

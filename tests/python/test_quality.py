@@ -151,7 +151,7 @@ def test_the_simulation_ends_with_the_model_of_real_workers(tmp_path, algorithm,
     ("workers", "fragments", "device"),
     [
         (3, 1, []),
-        pytest.param(3, 2, ["--cuda"], marks=pytest.mark.long),
+        pytest.param(3, 2, ["--cuda"], marks=[pytest.mark.long, pytest.mark.gpu(3)]),
         pytest.param(12, 1, [], marks=pytest.mark.long),
     ],
 )

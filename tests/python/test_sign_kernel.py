@@ -28,6 +28,7 @@ def test_the_kernel_compiles(architectures, tmp_path):
 
 
 @long
+@pytest.mark.gpu(3, mock_only=True)
 def test_shards_chunks_and_moved_tensors_get_what_torch_gives_them(tmp_path):
     run("sharded_signs.py", tmp_path / "store")
 

@@ -2,7 +2,9 @@
 """sign-mean on real workers, beside all-reduce: scripts/signs.py."""
 
 import json
+import os
 import sys
+from unittest import mock
 
 import pytest
 import torch
@@ -13,6 +15,7 @@ from gossipgrad._exchange.sign_state import hashes
 
 LOCK_STEP = {"exchange__deadline_seconds": 60, "exchange__adaptive_deadline": "false"}
 long = pytest.mark.long
+gpu = pytest.mark.gpu
 
 
 def command(out, *arguments):
@@ -22,7 +25,7 @@ def command(out, *arguments):
 
 def results_in(out, workers):
     """Rank 0's, once all are known to have had the same bits at the end of each round."""
-    results = [torch.load(out / f"{rank}.pt") for rank in range(workers)]
+    results = [torch.load(out / f"{rank}.pt", "cpu") for rank in range(workers)]
     for result in results:
         own = len(result["rounds"])
         torch.testing.assert_close(result["rounds"], results[0]["rounds"][-own:], atol=0, rtol=0)
@@ -39,7 +42,8 @@ def train(out, *arguments, workers=2, algorithm="sign-mean", **fields):
 def beside_all_reduce(tmp_path, *arguments, workers=2, **fields):
     ours = train(tmp_path / "ours", *arguments, workers=workers, **fields)
     plain = [argument for argument in arguments if argument not in ("--cuda", "--fused")]
-    theirs = train(tmp_path / "theirs", *plain, workers=workers, algorithm="allreduce")
+    with mock.patch.dict(os.environ, CUDA_VISIBLE_DEVICES="-1"):
+        theirs = train(tmp_path / "theirs", *plain, workers=workers, algorithm="allreduce")
     print(*([f"{each['loss']:.5f}" for each in result["rounds"]] for result in (ours, theirs)))
     assert ours["rounds"][-1]["loss"] < 1.1 * theirs["rounds"][-1]["loss"]
     return ours
@@ -48,10 +52,10 @@ def beside_all_reduce(tmp_path, *arguments, workers=2, **fields):
 @pytest.mark.parametrize(
     "arguments",
     [
-        ("--mask-from", 0, "--frozen", "--cuda", "--steps", 60),
+        pytest.param(("--mask-from", 0, "--frozen", "--cuda", "--steps", 60), marks=gpu(2)),
         pytest.param(("--mask-from", 0, "--frozen"), marks=long),
-        pytest.param(("--mask-from", 0, "--frozen", "--fused", "--steps", 60), marks=long),
-        pytest.param(("--mask-from", 30, "--dtype", "bfloat16", "--fused"), marks=long),
+        pytest.param(("--mask-from", 0, "--frozen", "--fused", "--steps", 60), marks=[long, gpu(2)]),
+        pytest.param(("--mask-from", 30, "--dtype", "bfloat16", "--fused"), marks=[long, gpu(2)]),
         pytest.param(("--mask-from", 39), marks=long),
         pytest.param(("--mask-from", 30, "--dtype", "bfloat16"), marks=long),
     ],
@@ -65,7 +69,7 @@ def test_a_masked_network_ends_as_under_all_reduce(tmp_path, arguments):
 
 
 @long
-@pytest.mark.parametrize("device", [(), ("--cuda",), ("--fused",)])
+@pytest.mark.parametrize("device", [(), *(pytest.param([flag], marks=gpu(2)) for flag in ("--cuda", "--fused"))])
 def test_weights_that_are_clamped_above_zero_stay_positive(tmp_path, device):
     result = beside_all_reduce(tmp_path, "--positive", *device)
     assert all(each["0.weight"].min() > 0 for each in result["rounds"])
@@ -105,7 +109,7 @@ def test_a_resumed_run_has_the_same_bits(tmp_path, arguments):
 
 
 @long
-@pytest.mark.parametrize("arguments", [(), ("--dtype", "bfloat16", "--cuda")])
+@pytest.mark.parametrize("arguments", [(), pytest.param(("--dtype", "bfloat16", "--cuda"), marks=gpu(4))])
 def test_an_early_change_from_gossip_needs_no_mean_of_the_model(tmp_path, arguments):
     if reason := why_not():
         pytest.skip(reason)

@@ -18,9 +18,11 @@ import weakref
 from pathlib import Path
 from unittest import mock
 
+import devices
 import pytest
 import torch
 import torch.distributed as dist
+from devices import DEVICE, randn
 from torch import nn
 from unchanged import Run, is_common
 
@@ -58,7 +60,7 @@ def error(found, expected):
 
 
 def errors(group=None):
-    gradients = torch.randn(96, 300)
+    gradients = randn(96, 300)
     found = []
     for scatters in False, True:
         (output,) = start(ours, scatters, gradients, group=group)[1].get_future().wait()
@@ -75,7 +77,7 @@ def shapes_types_and_operations():
     shapes = MATRIX, FLAT, (4, 70, 90), (8, 64, 48), (64, 32, 3, 3)
     dtypes = itertools.cycle([torch.float32, torch.bfloat16, torch.float16])
     for shape, scatters, op in itertools.product(shapes, (False, True), (SUM, AVG)):
-        gradients = torch.randn(shape).to(next(dtypes))
+        gradients = randn(shape).to(next(dtypes))
         kept = gradients.clone()
         found = reduced(ours, scatters, gradients, op)
         expected = reduced(dist, scatters, gradients.float()) / (dist.get_world_size() if op == AVG else 1)
@@ -87,7 +89,7 @@ def shapes_types_and_operations():
 
 @case
 def noise_has_no_bias_and_no_memory():
-    gradients = torch.randn(MATRIX)
+    gradients = randn(MATRIX)
     for scatters in False, True:
         expected = reduced(dist, scatters, gradients)
         found = [reduced(ours, scatters, gradients) for _ in range(16)]
@@ -97,7 +99,7 @@ def noise_has_no_bias_and_no_memory():
 
 @case
 def small_rows_and_zeros_keep_their_size():
-    gradients = torch.randn(8, 66, 192)
+    gradients = randn(8, 66, 192)
     gradients[:, 0::3] = 0
     gradients[:, 1::3] *= 1e-6
     for given, scatters in itertools.product((gradients, gradients.flatten()), (False, True)):
@@ -109,10 +111,10 @@ def small_rows_and_zeros_keep_their_size():
 @case
 def overflows_arrive():
     for shape, scatters in itertools.product((MATRIX, FLAT), (False, True)):
-        one = torch.randn(shape)
+        one = randn(shape)
         if dist.get_rank() == 1:
             one.view(-1)[0] = math.inf
-        large = torch.full(shape, 60_000, dtype=torch.float16)
+        large = torch.full(shape, 60_000, dtype=torch.float16, device=DEVICE)
         for gradients in one, large:
             found, expected = (reduced(module, scatters, gradients).isfinite() for module in (ours, dist))
             assert found.all() == expected.all()
@@ -122,13 +124,14 @@ def overflows_arrive():
 
 @case
 def other_calls_are_torchs():
-    matrix = torch.randn(MATRIX)
-    calls = [(each, SUM) for each in (torch.randn(8, 8), torch.randn(50_000), matrix.double(), matrix.long())]
+    matrix = randn(MATRIX)
+    calls = [(each, SUM) for each in (randn(8, 8), randn(50_000), matrix.double(), matrix.long())]
     for (gradients, op), scatters in itertools.product([*calls, (matrix, dist.ReduceOp.MAX)], (False, True)):
         (found,) = start(ours, scatters, gradients, op)[1].get_future().wait()
         assert found.equal(reduced(dist, scatters, gradients, op))
     expected = reduced(dist, False, matrix)
-    assert error(reduced(ours, False, matrix.to_sparse(1)).to_dense(), expected) < 1e-6
+    if not devices.ON_GPU:  # NCCL takes no sparse tensors.
+        assert error(reduced(ours, False, matrix.to_sparse(1)).to_dense(), expected) < 1e-6
     with dist._coalescing_manager():
         ours.all_reduce(matrix)
     assert error(matrix, expected) < 1e-6
@@ -136,9 +139,9 @@ def other_calls_are_torchs():
 
 @case
 def views_and_modes():
-    for mode in torch.enable_grad(), torch.inference_mode(), torch.autocast("cpu"):
+    for mode in torch.enable_grad(), torch.inference_mode(), torch.autocast(DEVICE):
         with mode:
-            whole = torch.randn(MATRIX)
+            whole = randn(MATRIX)
             expected = reduced(dist, True, whole)
             own = whole.chunk(dist.get_world_size())[dist.get_rank()]
             ours.reduce_scatter_single(output=own, input=whole)
@@ -155,7 +158,7 @@ def compiled():
         ours.all_reduce(doubled, async_op=True).get_future().wait()
         return doubled / 2
 
-    gradients = torch.randn(MATRIX)
+    gradients = randn(MATRIX)
     assert 0.03 < error(torch.compile(step, backend="eager")(gradients), reduced(dist, False, gradients)) < 0.2
 
 
@@ -163,9 +166,10 @@ def compiled():
 def many_calls_among_the_programs_own():
     calls = []
     for index in range(18):
-        gradients = torch.randn((MATRIX, FLAT, (8,))[index % 3])
+        gradients = randn((MATRIX, FLAT, (8,))[index % 3])
         calls.append([start(module, index % 2, gradients) for module in (ours, dist)])
     calls[-1][0][1].wait()
+    calls[-1][0][0].cpu()  # On a GPU, only the stream has waited.
     assert all(work.is_completed() for (_, work), _ in calls)
     for (found, _), (expected, work) in calls:
         work.wait()
@@ -178,13 +182,13 @@ def a_call_runs_beside_the_program():
     assert is_coded()
     for scatters in False, True:
         if dist.get_rank() == 0:
-            _, work = start(ours, scatters, torch.randn(MATRIX))
+            _, work = start(ours, scatters, randn(MATRIX))
             assert isinstance(work, dist.Work) and not work.is_completed() and not work.get_future().done()
             with pytest.raises(RuntimeError, match="timed out"):
                 work.wait(datetime.timedelta(milliseconds=1))
         dist.barrier()
         if dist.get_rank() != 0:
-            _, work = start(ours, scatters, torch.randn(MATRIX))
+            _, work = start(ours, scatters, randn(MATRIX))
             work.wait()
         dist.barrier()
         assert work.wait()
@@ -192,13 +196,13 @@ def a_call_runs_beside_the_program():
 
 @case
 def a_callback_may_reduce():
-    _, work = start(ours, False, torch.randn(MATRIX))
-    assert is_common([work.get_future().then(lambda _: reduced(ours, False, torch.randn(MATRIX))).wait()])
+    _, work = start(ours, False, randn(MATRIX))
+    assert is_common([work.get_future().then(lambda _: reduced(ours, False, randn(MATRIX))).wait()])
 
 
 @case
 def tensors_are_freed():
-    gradients = torch.randn(MATRIX)
+    gradients = randn(MATRIX)
     storage = weakref.ref(gradients.untyped_storage())
     ours.all_reduce(gradients)
     assert storage() is not None
@@ -214,7 +218,7 @@ def some_of_the_ranks():
         if dist.get_rank() in members:
             assert is_coded(group)
         else:
-            assert ours.all_reduce(torch.randn(MATRIX), group=group, async_op=True) is None
+            assert ours.all_reduce(randn(MATRIX), group=group, async_op=True) is None
 
 
 @case
@@ -222,7 +226,7 @@ def a_failure_reaches_every_kind_of_wait():
     group = dist.new_group()
     assert is_coded(group)
     with mock.patch.object(dist, "all_to_all_single", side_effect=RuntimeError("peer is gone")):
-        _, work = start(ours, False, torch.randn(MATRIX), group=group)
+        _, work = start(ours, False, randn(MATRIX), group=group)
         for wait in work.wait, work.get_future().wait, lambda: torch.futures.wait_all([work.get_future()]):
             with pytest.raises(RuntimeError, match="peer is gone"):
                 wait()
@@ -233,11 +237,11 @@ def a_failure_reaches_every_kind_of_wait():
 @case
 def mistakes_are_refused():
     with mock.patch.object(dist, "all_reduce", ours.all_reduce), pytest.raises(gossipgrad.UsageError, match="noise"):
-        dist.all_reduce(torch.randn(MATRIX))
+        dist.all_reduce(randn(MATRIX))
     with pytest.raises(TypeError, match="Tensor"):
-        ours.all_reduce([torch.randn(MATRIX)])
+        ours.all_reduce([randn(MATRIX)])
     with pytest.raises(TypeError, match="asinc"):
-        ours.all_reduce(torch.randn(MATRIX), asinc=True)
+        ours.all_reduce(randn(MATRIX), asinc=True)
 
 
 def learns_as_with_torch():
@@ -288,7 +292,7 @@ def sent_bits():
         return count
 
     assert is_coded()
-    gradients = torch.randn(4, 512, 512)
+    gradients = randn(4, 512, 512)
     found = []
     for scatters in False, True:
         before = sent()
@@ -298,7 +302,7 @@ def sent_bits():
 
 
 def main():
-    dist.init_process_group("gloo", timeout=datetime.timedelta(seconds=120))
+    devices.init_process_group(timeout=datetime.timedelta(seconds=120))
     results = {}
     for name in sys.argv[2:]:
         torch.manual_seed(dist.get_rank())

@@ -17,10 +17,11 @@ import gossipgrad
 
 out = pathlib.Path(sys.argv[1])
 steps = int(sys.argv[2])
+device = gossipgrad.select_device()
 torch.manual_seed(0)
-model = nn.Sequential(nn.Linear(300, 270), nn.Tanh(), nn.Linear(270, 260), nn.Tanh(), nn.Linear(260, 8))
+model = nn.Sequential(nn.Linear(300, 270), nn.Tanh(), nn.Linear(270, 260), nn.Tanh(), nn.Linear(260, 8)).to(device)
 twin = copy.deepcopy(model)
-mask = torch.rand(8, 260) < 0.5
+mask = torch.rand(8, 260).to(device) < 0.5
 model[4].weight.register_hook(lambda gradient: gradient * mask)
 twin[4].weight.register_hook(lambda gradient: gradient * mask)
 optimizer = torch.optim.AdamW(model.parameters(), 1e-3)
@@ -28,7 +29,7 @@ optimizer = torch.optim.AdamW(model.parameters(), 1e-3)
 
 def loss_of(network, ranks):
     generators = [torch.Generator().manual_seed(100 * job.step + rank) for rank in ranks]
-    inputs = torch.cat([torch.randn(16, 300, generator=generator) for generator in generators])
+    inputs = torch.cat([torch.randn(16, 300, generator=generator) for generator in generators]).to(device)
     return (network(inputs) - inputs[:, :8]).square().mean()
 
 
@@ -52,5 +53,5 @@ for _ in job.steps(steps):
 tensors = [*model.parameters(), *(value for state in optimizer.state.values() for _, value in sorted(state.items()))]
 result = {name: statistics.median(values) for name, values in figures.items()}
 result["moment"] = sum(float(state["exp_avg_sq"].sum()) for state in optimizer.state.values()) / exact_moment
-result["digest"] = hashlib.sha256(b"".join(each.detach().numpy().tobytes() for each in tensors)).hexdigest()
+result["digest"] = hashlib.sha256(b"".join(each.detach().cpu().numpy().tobytes() for each in tensors)).hexdigest()
 (out / f"final-{os.getpid()}").write_text(json.dumps(result))

@@ -7,6 +7,7 @@ import os
 import time
 
 import torch
+from devices import ON_GPU
 from torch import nn
 from torch.utils.data import DataLoader
 
@@ -21,6 +22,7 @@ parser.add_argument("--epochs", type=int, default=3)
 parser.add_argument("--sleep", type=float, default=0)
 parser.add_argument("--set", type=json.loads, default={}, help="arguments of the framework's trainer")
 parser.add_argument("--overrides", type=json.loads, default={}, help="arguments of the adapter")
+parser.add_argument("--first", choices=("query", "move"), help="what it does with CUDA before the framework starts")
 options = parser.parse_args()
 torch.manual_seed(0)
 X = torch.randn(192, 8)
@@ -46,9 +48,10 @@ class Model(nn.Module):
         if self.training:
             assert not os.path.exists(f"{options.out}/raise-{os.environ.get('RANK')}"), "as asked"
             note("read", *ids.tolist())
+            note("device", str(ids.device))
             time.sleep(options.sleep * (8 if os.path.exists(f"{options.out}/slow-{os.getpid()}") else 1))
         lesson = self.lessons[ids].sum()
-        return {"loss": (self.linear(X[ids]) - labels).square().mean() + (lesson.detach() - lesson)}
+        return {"loss": (self.linear(X.to(ids.device)[ids]) - labels).square().mean() + (lesson.detach() - lesson)}
 
 
 def with_transformers(model):
@@ -72,7 +75,7 @@ def with_transformers(model):
     settings = {"eval_strategy": "epoch", "save_strategy": "epoch", "load_best_model_at_end": True}
     settings |= {"train_sampling_strategy": "sequential", **options.set}
     args = transformers.TrainingArguments(
-        f"{options.out}/run", use_cpu=True, num_train_epochs=options.epochs, per_device_train_batch_size=4,
+        f"{options.out}/run", use_cpu=not ON_GPU, num_train_epochs=options.epochs, per_device_train_batch_size=4,
         gradient_accumulation_steps=2, optim="sgd", learning_rate=0.05, max_grad_norm=0, logging_steps=3,
         include_num_input_tokens_seen="all", **settings,
     )  # fmt: skip
@@ -90,6 +93,10 @@ def with_lightning(model):
         def __init__(self):
             super().__init__()
             self.model = model
+
+        def on_fit_start(self):
+            if ON_GPU:  # Lightning builds DDP on a side stream, and never waits for that.
+                torch.cuda.synchronize()
 
         def training_step(self, batch):
             if self.trainer.is_global_zero:
@@ -129,7 +136,7 @@ def with_lightning(model):
 def with_accelerate(model):
     import accelerate
 
-    accelerator = accelerate.Accelerator(cpu=True, gradient_accumulation_steps=2)
+    accelerator = accelerate.Accelerator(cpu=not ON_GPU, gradient_accumulation_steps=2)
     optimizer, loader = torch.optim.SGD(model.parameters(), 0.05), DataLoader(DATA, 4)
     scheduler = torch.optim.lr_scheduler.LinearLR(optimizer, 1, 0.1, options.epochs * len(loader) // 2)
     parts = (model, optimizer, loader, scheduler)
@@ -147,13 +154,17 @@ def with_accelerate(model):
                 optimizer.zero_grad()
         if accelerator.is_main_process:
             step = (epoch + 1) * len(loader) // 2
-            note("evaluated", step, (model.linear(X) - Y).square().mean().item())
+            note("evaluated", step, (model.linear(X.to(accelerator.device)).cpu() - Y).square().mean().item())
             note("rate", step, scheduler.get_last_lr()[0])
             note("saved", step)
     accelerator.end_training()
 
 
 model = Model()
+if options.first == "query":
+    torch.cuda.get_device_name()
+elif options.first == "move":
+    model.cuda()
 globals()[f"with_{options.framework}"](model)
 note("lessons", *model.lessons.mean(1).tolist())
 note("final", *model.linear.weight[0].tolist())

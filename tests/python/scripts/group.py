@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""group.py OUT KINDS DTYPE EPOCHS WIDTH: worker k wraps its model as the k-th of KINDS says: plain, ddp or fsdp."""
+"""group.py OUT KINDS DTYPE EPOCHS WIDTH: worker k wraps its model as the k-th of KINDS says: plain, ddp or fsdp.
+
+The kind `offloaded` is FSDP with its shards on the host.
+"""
 
 import json
 import os
@@ -10,7 +13,7 @@ import torch
 import torch.distributed as dist
 from torch import nn
 from torch.distributed.device_mesh import init_device_mesh
-from torch.distributed.fsdp import fully_shard
+from torch.distributed.fsdp import CPUOffloadPolicy, OffloadPolicy, fully_shard
 
 import gossipgrad
 
@@ -24,19 +27,21 @@ def note(*values):
         print(json.dumps(values), file=file)
 
 
+device = gossipgrad.select_device()
 torch.manual_seed(0)
-x = torch.randn(240, 16).to(dtype)
-y = (x @ torch.randn(16, 2).to(dtype) / 4).tanh()
+x = torch.randn(240, 16).to(device, dtype)
+y = (x @ torch.randn(16, 2).to(device, dtype) / 4).tanh()
 torch.manual_seed(worker)
 # An odd number of rows splits unevenly, and 2 rows leave a third process an empty shard.
 width = int(sys.argv[5])
-model = nn.Sequential(nn.Linear(16, width), nn.Tanh(), nn.Linear(width, 2)).to(dtype)
+model = nn.Sequential(nn.Linear(16, width), nn.Tanh(), nn.Linear(width, 2)).to(device, dtype)
 model[0].bias.requires_grad_(False)
 if kind != "plain":
-    dist.init_process_group("gloo")
-if kind == "fsdp":
+    dist.init_process_group("nccl" if device.type == "cuda" else "gloo")
+if kind in ("fsdp", "offloaded"):
+    policy = CPUOffloadPolicy() if kind == "offloaded" else OffloadPolicy()
     for layer in (model[0], model):
-        fully_shard(layer, mesh=init_device_mesh("cpu", (dist.get_world_size(),)))
+        fully_shard(layer, mesh=init_device_mesh(device.type, (dist.get_world_size(),)), offload_policy=policy)
 elif kind == "ddp":
     model = nn.parallel.DistributedDataParallel(model)
 optimizer = torch.optim.AdamW(model.parameters(), 0.01)

@@ -2,16 +2,19 @@
 """Pulls each worker's weights to a target of its own. That is linear, so the mean of the replicas is DDP's model."""
 
 import argparse
+import sys
 import time
+import traceback
 
-import strict_cuda
+import devices
+import job_gpu
 import torch
 
 import gossipgrad
 
 parser = argparse.ArgumentParser()
 parser.add_argument("out")
-parser.add_argument("--cuda", type=int, nargs="*", default=[], help="ranks with the stand-in")
+parser.add_argument("--cuda", type=int, nargs="*", default=[], help="ranks with a GPU")
 parser.add_argument("--without", help="a function whose waits do nothing")
 parser.add_argument("--dtype", default="float32")
 parser.add_argument("--overflow", action="store_true", help="rank 0 has one in step 0; hooks then unscale")
@@ -22,27 +25,42 @@ parser.add_argument("--slow", type=float, default=0, help="seconds of rank 1's s
 options, rank = parser.parse_args(), gossipgrad.local_rank()
 RATE = 0 if options.slow else 0.02
 
+device = job_gpu.select() if rank in options.cuda else "cpu"
 torch.manual_seed(rank)
 shapes = [(options.rows, 333), (7,), (64, 100, 3, 3), (options.rows, 301)]
-targets = [torch.randn(shape).to(getattr(torch, options.dtype)) for shape in shapes]
+targets = [torch.randn(shape).to(device, getattr(torch, options.dtype)) for shape in shapes]
 targets[2] = targets[2].contiguous(memory_format=torch.channels_last)
 model = torch.nn.ParameterList(torch.randn_like(target) for target in targets)
 optimizer = torch.optim.SGD(model.parameters(), RATE)
-if rank in options.cuda:
-    strict_cuda.install()
-    strict_cuda.ignored.add(options.without)
+
+
+def drop_waits(kind, name):
+    def wait(*arguments):
+        if all(frame.f_code.co_name != options.without for frame, _ in traceback.walk_stack(sys._getframe())):
+            inner(*arguments)
+
+    inner = getattr(kind, name)
+    setattr(kind, name, wait)
+
+
+def counts_of_step():
+    return devices.counts() - before_step
 
 
 def vector(tensors):
     return torch.cat([tensor.detach().flatten() for tensor in tensors]).float()
 
 
+if options.without:
+    drop_waits(torch.cuda.Stream, "wait_event")
+    drop_waits(torch.cuda.Event, "synchronize")
+before_step = devices.counts()
 job = gossipgrad.join(model, optimizer)
 result, counts = {"first": vector(model), "target": vector(targets), "added": 0}, []
-model[0].register_hook(lambda _: result.update(down_before_last_gradient=strict_cuda.counts["down"]))
+model[0].register_hook(lambda _: result.update(down_before_last_gradient=counts_of_step()["download_bytes"]))
 for _ in job.steps(options.steps, epochs=1, gaps=bool(options.slow)):
-    counts.append([strict_cuda.counts[name] for name in ("down", "up", "stalls")])
-    strict_cuda.counts.clear()
+    counts.append([counts_of_step()[name] for name in ("download_bytes", "upload_bytes", "stalls")])
+    before_step = devices.counts()
     optimizer.zero_grad()
     loss = sum((weight - target).square().sum() for weight, target in zip(model, targets, strict=True)) / 2
     if options.overflow and len(counts) == 1:
@@ -55,7 +73,7 @@ for _ in job.steps(options.steps, epochs=1, gaps=bool(options.slow)):
         optimizer.step()
     for weight in model if options.masters else ():
         optimizer.state[weight].setdefault("master", torch.empty_like(weight)).copy_(weight.detach())
-    job.log(loss=loss, count=torch.tensor(len(counts)))
+    job.log(loss=loss, count=torch.full((), len(counts), device=device))
     if options.slow:
         time.sleep(options.slow if rank == 1 else 0.02)
         for weight, target in zip(model, targets, strict=True):

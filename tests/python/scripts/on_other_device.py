@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""on_other_device.py DIRECTORY WAY: trains on the stand-in of other_device.py, and fails if a tensor leaves it."""
+"""on_other_device.py DIRECTORY WAY: trains on a GPU, and fails if a tensor leaves it."""
 
+import gc
 import json
 import os
 import signal
@@ -8,6 +9,8 @@ import sys
 import time
 from pathlib import Path
 
+import devices
+import job_gpu
 import torch
 import torch.distributed as dist
 from torch.utils.data import DataLoader
@@ -15,13 +18,13 @@ from torch.utils.data import DataLoader
 import gossipgrad
 
 OUT, WAY = Path(sys.argv[1]), sys.argv[2]
-if WAY in ("accelerate", "transformers"):
+if WAY in ("accelerate", "transformers", "folds"):
     import accelerate
     from transformers import Trainer, TrainingArguments
 elif WAY != "group":
     import lightning.pytorch as pl
-from other_device import DEVICE, copied  # noqa: E402 (last, since the frameworks would take it for a real one)
 
+DEVICE = job_gpu.select()
 torch.manual_seed(0)
 X = torch.randn(128, 32)
 net = torch.nn.Linear(32, 32, bias=False).to(DEVICE)
@@ -50,7 +53,7 @@ class Average:
 
 
 def group():
-    dist.init_process_group("gloo")
+    dist.init_process_group("nccl")
     job = gossipgrad.join(net, optimizer)
     job.track(average := Average())
     loader = job.loader(X, 2, epochs=3)
@@ -58,7 +61,7 @@ def group():
         for batch in loader:
             optimizer.zero_grad()
             loss_of(batch.to(DEVICE)).backward()
-            dist.all_reduce(net.weight.grad.host.div_(dist.get_world_size()))
+            dist.all_reduce(net.weight.grad.div_(dist.get_world_size()))
             optimizer.step()
             average.update(job.is_writer)
         with torch.inference_mode():
@@ -68,7 +71,6 @@ def group():
 
 
 def with_accelerate():
-    os.environ["ACCELERATE_TORCH_DEVICE"] = str(DEVICE)
     accelerator = accelerate.Accelerator()
     accelerator.register_for_checkpointing(average := Average())
     parts = net, optimizer, DataLoader(X, 4), DataLoader(X[:10], 4)
@@ -81,6 +83,27 @@ def with_accelerate():
             average.update(accelerator.is_main_process)
         assert torch.cat([accelerator.gather_for_metrics(rows) for rows in held_out]).equal(X[:10].to(DEVICE))
     accelerator.end_training()
+
+
+def folds():
+    """Trains a new model three times, and returns what the later trainings have left behind."""
+    accelerator = accelerate.Accelerator()
+    held_bytes = []
+    for _ in range(3):
+        model = torch.nn.Linear(32, 4096)
+        parts = model, torch.optim.SGD(model.parameters(), 0.1), DataLoader(X, 16)
+        model, stepper, loader = gossipgrad.accelerate.prepare(accelerator, *parts, epochs=1)
+        for _ in loader.epochs():
+            for batch in loader:
+                accelerator.backward(model(batch).square().mean())
+                stepper.step()
+                stepper.zero_grad()
+        accelerator.free_memory()
+        gc.collect()
+        held_bytes.append(torch.cuda.memory_allocated())
+    accelerator.end_training()
+    added_models = round((held_bytes[-1] - held_bytes[0]) / model.weight.nbytes)
+    return {"added_models": added_models, "registered_bytes": devices.counts()["registered_bytes"]}
 
 
 class Graphs:
@@ -98,7 +121,6 @@ def with_transformers():
         def compute_loss(self, model, inputs, **_):
             return loss_of(inputs["graphs"].rows)
 
-    os.environ["ACCELERATE_TORCH_DEVICE"] = str(DEVICE)
     settings = {"save_strategy": "no", "lr_scheduler_type": "constant", "remove_unused_columns": False}
     args = TrainingArguments(
         OUT, per_device_train_batch_size=4, dataloader_pin_memory=False, logging_steps=5, **settings
@@ -129,13 +151,15 @@ def with_lightning():
         def configure_optimizers(self):
             return optimizer
 
-    gossipgrad.lightning.select_device = lambda: DEVICE
-    pl.accelerators.CPUAccelerator.setup_device = lambda *_: None
     how = {"strategy": gossipgrad.lightning.Strategy(), "logger": False, "enable_checkpointing": False}
     pl.Trainer(max_epochs=3, accumulate_grad_batches=2, **how).fit(Module(), DataLoader(X, 2), DataLoader(X[:10], 4))
     net.to(DEVICE)
 
 
-{"group": group, "accelerate": with_accelerate, "transformers": with_transformers}.get(WAY, with_lightning)()
-result = {"uploads": copied["up"] / net.weight.nbytes / 48, "loss": loss_of(X.to(DEVICE)).item()}
+if WAY == "folds":
+    result = folds()
+else:
+    {"group": group, "accelerate": with_accelerate, "transformers": with_transformers}.get(WAY, with_lightning)()
+    uploads = devices.counts()["upload_bytes"] / net.weight.nbytes / 48
+    result = {"uploads": uploads, "loss": loss_of(X.to(DEVICE)).item()}
 (OUT / f"result-{os.getpid()}").write_text(json.dumps(result))

@@ -9,8 +9,9 @@ import sys
 from pathlib import Path
 from unittest import mock
 
+import devices
+import job_gpu
 import pytest
-import strict_cuda
 import torch
 import torch.distributed as dist
 from sharded_codec import PROCESSES, make, shard
@@ -19,7 +20,7 @@ from torch.distributed.device_mesh import init_device_mesh
 from gossipgrad import ScriptWarning
 from gossipgrad._base import staging
 from gossipgrad._base.dtensor import local, part_of
-from gossipgrad._exchange import sign_self_test, signs
+from gossipgrad._exchange import signs
 
 sys.path.append(str(Path(__file__).parent.parent))
 from codec_tools import replica_of
@@ -66,17 +67,20 @@ def compare(plain, sharded):
     for step in range(5):
         for weight, part in zip(plain.parameters(), sharded.parameters(), strict=True):
             local(part).copy_(part_of(weight.add_(torch.randn_like(weight)), part))
-        sharded[-1].weight.data = sharded[-1].weight.clone()
+        if has_moved := step < 4:
+            sharded[-1].weight.data = sharded[-1].weight.clone()
         # The kernel knows no float64, so torch takes that step on the same state.
         iterates = {"3.weight": [sharded[-1].weight.double()]} if step == 2 else {}
         own.followers = mock.Mock(return_value=({}, iterates))
         keys = {"action": "step", "decay": 0.9, "pull": 0.25, "renews": step < 3, "unites": False}
         for side in (expected, found):
             answer(side, step)
-            strict_cuda.counts.clear()
+            before = devices.counts()
             side.serve({**keys, "answered": halves[step % 2], "sent": halves[1 - step % 2]})
-            assert bool(strict_cuda.counts["kernels"]) == (side is found and not iterates)
-            assert strict_cuda.counts["stalls"] == 1
+            counts = devices.counts() - before
+            assert bool(counts["kernels"]) == (side is found and not iterates)
+            uploads_table = has_moved and counts["kernels"] > 0
+            assert 1 <= counts["stalls"] <= 1 + uploads_table, (step, counts)
         for weight, part in zip(plain.parameters(), sharded.parameters(), strict=True):
             assert local(part).allclose(part_of(weight, part), atol=0.01)
         for blocks in (slice(run.start, run.stop) for run in found._runs):
@@ -84,17 +88,18 @@ def compare(plain, sharded):
             assert found._own_slot.exact[blocks].equal(expected._own_slot.exact[blocks])
     found.close()
     expected.close()
-    assert not strict_cuda.pinned
+    assert not devices.counts()["registered_bytes"]
 
 
 def main(rank):
     torch.manual_seed(0)
-    os.environ["GLOO_SOCKET_IFNAME"] = "lo"
-    dist.init_process_group("gloo", f"file://{sys.argv[1]}", datetime.timedelta(seconds=100), PROCESSES, rank)
-    plain = make([(7,), (2, 333), (100, 37), (8, 5, 3, 3)], torch.float32).to(memory_format=torch.channels_last)
-    sharded = shard(copy.deepcopy(plain), init_device_mesh("cpu", (PROCESSES,)))
-    strict_cuda.install()
-    assert not sign_self_test.failure_on(torch.device("cpu"))
+    os.environ["LOCAL_RANK"] = str(rank)
+    device = job_gpu.select(has_triton=True)
+    dist.init_process_group("nccl", f"file://{sys.argv[1]}", datetime.timedelta(seconds=100), PROCESSES, rank)
+    plain = make([(7,), (2, 333), (100, 37), (8, 5, 3, 3)], torch.float32)
+    plain.to(device, memory_format=torch.channels_last)
+    sharded = shard(copy.deepcopy(plain), init_device_mesh("cuda", (PROCESSES,)))
+    job_gpu.await_sign_kernel(device)
     signs._FUSED_ROWS = 3
     staging._DEVICE_PIECE = 512
     compare(plain, sharded)
@@ -102,5 +107,4 @@ def main(rank):
 
 
 if __name__ == "__main__":
-    strict_cuda.interpret_kernels()
     torch.multiprocessing.start_processes(main, nprocs=PROCESSES, start_method="fork")

@@ -3,7 +3,7 @@
 
 import sys
 
-import strict_cuda
+import job_gpu
 import torch
 from torch import nn
 
@@ -33,15 +33,14 @@ def batch(step):
 
 
 if __name__ == "__main__":
-    model = Model("--wide" in sys.argv)
+    device = job_gpu.select() if "--cuda" in sys.argv else "cpu"
+    model = Model("--wide" in sys.argv).to(device)
     optimizer = adam(model.parameters())
-    if "--cuda" in sys.argv:
-        strict_cuda.install()
     job = gossipgrad.join(model, optimizer)
     for step in job.steps(len(RATES), epochs=1):
         optimizer.param_groups[0]["lr"] = RATES[step]
         optimizer.zero_grad()
-        model(batch(step)[0][job.rank :: job.size]).backward()
+        model(batch(step)[0][job.rank :: job.size].to(device)).backward()
         nn.utils.clip_grad_norm_(model.parameters(), 1)
         optimizer.step()
     job.finish()

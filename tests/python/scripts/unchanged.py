@@ -19,11 +19,14 @@ import time
 import zlib
 from pathlib import Path
 
+import devices
 import torch
 import torch.distributed as dist
+from devices import DEVICE, randn
 from torch import nn
 from torch.distributed.algorithms.ddp_comm_hooks.default_hooks import fp16_compress_hook
 from torch.nn.parallel import DistributedDataParallel
+from torch.utils._pytree import tree_map_only
 from torch.utils.checkpoint import checkpoint
 
 STEPS = 60
@@ -36,15 +39,15 @@ def case(function):
 
 
 def whole(tensor):
-    return (tensor.full_tensor() if hasattr(tensor, "full_tensor") else tensor).detach()
+    return (tensor.to(DEVICE).full_tensor() if hasattr(tensor, "full_tensor") else tensor).detach()
 
 
 def flat(tensors):
-    return torch.cat([whole(tensor).float().flatten() for tensor in tensors])
+    return torch.cat([whole(tensor).cpu().float().flatten() for tensor in tensors])
 
 
 def is_common(tensors):
-    own = torch.tensor([zlib.crc32(flat(tensors).numpy())])
+    own = torch.tensor([zlib.crc32(flat(tensors).numpy())], device=DEVICE)
     found = [own.clone() for _ in range(dist.get_world_size())]
     dist.all_gather(found, own)
     return len(set(map(int, found))) == 1
@@ -57,19 +60,21 @@ def network():
 class Run:
     def __init__(self, model=None, wrap=DistributedDataParallel, **options):
         self.model = model or network()
+        if not any(hasattr(each, "placements") for each in self.model.parameters()):  # FSDP places its own.
+            self.model.to(DEVICE)
         self.ddp = wrap(self.model, **options)
         self.optimizer = torch.optim.AdamW(self.model.parameters(), 3e-3, (0.9, 0.95))
         self.data = torch.Generator().manual_seed(dist.get_rank())
         self.error_sum = 0  # The area under the learning curve of this rank's outputs.
 
     def errors(self, forward, rows, data):
-        x = torch.randn(rows, 16, generator=data)
+        x = randn(rows, 16, generator=data)
         return forward(x.to(next(self.model.parameters()).dtype)) - x.view(rows, 4, 4).sum(2) / 2
 
     def loss(self):
         errors = self.errors(self.ddp, 16, self.data)[:, dist.get_rank() :: dist.get_world_size()]
         self.error_sum += errors.square().mean().item()
-        return (errors + torch.randn(errors.shape, generator=self.data) / 4).square().mean()
+        return (errors + randn(errors.shape, generator=self.data) / 4).square().mean()
 
     def backward(self, factor=1):
         self.model.zero_grad()
@@ -158,7 +163,7 @@ def lacks_no_update_that_matters():
 
     def step():
         optimizer.zero_grad()
-        run.ddp(torch.randn(1, 16, generator=run.data)).sum().backward()
+        run.ddp(randn(1, 16, generator=run.data)).sum().backward()
         optimizer.step()
         assert abs((start - bias[0].item()) / (run.number + 1) - 1) < 1e-5, run.number
 
@@ -170,7 +175,7 @@ def loads_and_edits():
     run = Run().train(steps=30)
     learned = run.error_sum
     run.figure = lambda: learned
-    saved, x = copy.deepcopy(run.model), torch.ones(1, 16)
+    saved, x = copy.deepcopy(run.model), torch.ones(1, 16, device=DEVICE)
     for edit in (lambda: run.model.load_state_dict(saved.state_dict()), lambda: edit_through_data(run.model, saved)):
         run.optimizer.param_groups[0]["lr"] = 1.0  # a blow-up, of which nothing must stay
         run.train(steps=20)
@@ -194,13 +199,13 @@ class Scale(nn.Module):
         self.variance = nn.Parameter(torch.full((4,), 0.1))
 
     def forward(self, x):
-        return x + self.variance.sqrt() * (-1) ** torch.arange(len(x))[:, None]
+        return x + self.variance.sqrt() * (-1) ** torch.arange(len(x), device=DEVICE)[:, None]
 
 
 @case
 def edits_in_each_step():
     run = Run(network().append(Scale()))
-    pruned = torch.rand(96, 96) < 0.9
+    pruned = torch.rand(96, 96).to(DEVICE) < 0.9
 
     def step():
         run.backward()
@@ -229,11 +234,11 @@ def accumulation():
 
 @case
 def overflow_on_one_rank():
-    run, scaler = Run(), torch.amp.GradScaler("cpu", 1024.0)
+    run, scaler = Run(), torch.amp.GradScaler(DEVICE, 1024.0)
 
     def step():
         before, overflows = run.weights(), run.number in (1, 9, 40, 41)
-        run.backward(scaler.scale(torch.tensor(torch.inf if overflows and dist.get_rank() == 1 else 1.0)))
+        run.backward(scaler.scale(torch.tensor(torch.inf if overflows and dist.get_rank() == 1 else 1.0).to(DEVICE)))
         scaler.step(run.optimizer)
         scaler.update()
         assert not overflows or run.weights().equal(before)
@@ -328,6 +333,7 @@ def second_training():
 def resumes_with_the_same_step_sizes():
     run = Run().train(steps=2 * STEPS)
     saved = copy.deepcopy([run.model.state_dict(), run.optimizer.state_dict()])
+    saved = tree_map_only(torch.Tensor, torch.Tensor.cpu, saved)  # A GPU's tensors would arrive on rank 0's GPU.
     dist.broadcast_object_list(saved)
     resumed = Run()
     resumed.model.load_state_dict(saved[0])
@@ -388,7 +394,7 @@ def trains_in_both_modes():
 
 @case
 def calls_a_layer_first():
-    run, x = Run(), torch.ones(1, 16)
+    run, x = Run(), torch.ones(1, 16, device=DEVICE)
 
     def step():
         early = run.model[0](x)
@@ -430,7 +436,7 @@ def updates_by_hand_later():
 def hsdp():
     from torch.distributed.fsdp import fully_shard
 
-    mesh = dist.init_device_mesh("cpu", (2, dist.get_world_size() // 2), mesh_dim_names=("replicate", "shard"))
+    mesh = dist.init_device_mesh(DEVICE, (2, dist.get_world_size() // 2), mesh_dim_names=("replicate", "shard"))
     model = network()
     fully_shard(model[2], mesh=mesh)
     run = Run(model, fully_shard, mesh=mesh)
@@ -523,11 +529,11 @@ def master_weights():
 
 @case
 def fused_adam_overflows():
-    run, scaler = Run(), torch.amp.GradScaler("cpu", 1024.0)
+    run, scaler = Run(), torch.amp.GradScaler(DEVICE, 1024.0)
     run.optimizer = torch.optim.AdamW(run.model.parameters(), 3e-3, fused=True)
 
     def step():
-        run.backward(scaler.scale(torch.tensor(torch.inf if run.number == 20 else 1.0)))
+        run.backward(scaler.scale(torch.tensor(torch.inf if run.number == 20 else 1.0).to(DEVICE)))
         scaler.step(run.optimizer)
         scaler.update()
 
@@ -545,7 +551,7 @@ def keeps_adams_second_moment():
 @case
 def masks_by_a_hook():
     run = Run()
-    is_frozen = torch.rand(96, 96) < 0.5
+    is_frozen = torch.rand(96, 96).to(DEVICE) < 0.5
     run.model[2].weight.register_hook(lambda gradient: gradient * ~is_frozen)
     assert not run.train().model[2].weight.grad[is_frozen].any()
     return run
@@ -627,7 +633,7 @@ def padded():
 
 
 def run_cases(cases):
-    dist.init_process_group("gloo")
+    devices.init_process_group()
     results = {}
     for function in cases:
         name = function.__name__
