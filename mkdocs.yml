@@ -131,6 +131,7 @@ nav:
       - benchmarks/README.md
       - benchmarks/bits.md
       - benchmarks/ggrun.md
+      - benchmarks/gpu-codec.md
       - benchmarks/fsdp.md
       - benchmarks/sign-mean.md
       - benchmarks/public-programs.md

@@ -9,20 +9,23 @@ import importlib
 import json
 import math
 import os
+import runpy
 import statistics
 import sys
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from recipe import ACCUMULATED, EXACT_STEPS, LOCAL_PERIODS, POWER_SGD_RANKS, ROOT, STEPS_FILE, TIMES_FILE
+from recipe import ACCUMULATED, EXACT_STEPS, LOCAL_PERIODS, MACHINES, POWER_SGD_RANKS, ROOT, STEPS_FILE, TIMES_FILE
 
 sys.path.append(str(ROOT / "bench"))
 page = importlib.import_module("page")
 provenance = importlib.import_module("provenance")
 table = importlib.import_module("results").table
+# Importing the package would need torch, which --tables-only does without.
+codec_seconds = runpy.run_path(str(ROOT / "python/gossipgrad/_coded/cost.py"))["codec_seconds"]
 
 RECORD = ROOT / "docs/benchmarks/ggrun.json"
-GPU_CODEC_SHARE = 0.035  # Of a step. It is an estimate, and more than the CPU's codec takes in the timed steps.
+GPU_CODEC_SHARE = codec_seconds("cuda", 10**9, MACHINES, 1)  # A step stands for one second and a billion parameters.
 DDP_BITS = 32
 OURS = "ggrun"
 FP16 = "DDP, fp16 hook"

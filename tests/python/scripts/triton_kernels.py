@@ -2,33 +2,109 @@
 """triton_kernels.py interpret|compile|compile-all: runs the GPU's kernels on the CPU, or compiles them for GPUs."""
 
 import itertools
+import math
+import os
+import re
+import runpy
+import statistics
 import sys
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from unittest import mock
 
 sys.modules.pop("triton", None)  # The tests' sitecustomize hides it.
+sys.path.append(str(Path(__file__).resolve().parents[3] / "bench/coded"))
 
+import gpu_codec  # noqa: E402
+import machine_code  # noqa: E402
+import pytest  # noqa: E402
 import torch  # noqa: E402
 import triton  # noqa: E402
-from triton.backends.compiler import GPUTarget  # noqa: E402
 
-from gossipgrad._coded import gpu, kernels, mean, reference, shards, tiles  # noqa: E402
+from gossipgrad._coded import cost, gpu, kernels, mean, reference, shards, tiles  # noqa: E402
+from gossipgrad._coded.gpu.offline import compile_for  # noqa: E402
 
-TYPES = {"fp32": torch.float32, "bf16": torch.bfloat16, "fp16": torch.float16, "fp64": torch.float64}
-VARIANTS = list(zip((1, 2, 4, 8), TYPES, strict=True))
+CPU = torch.device("cpu")
+VARIANTS = [(torch.float32, 1), (torch.bfloat16, 2), (torch.float16, 4), (torch.float64, 8)]
 
 
-def compile_kernels(architecture, bits, dtype):
-    types = {"tiles": "*i64", "values": f"*{dtype}", "feedback": "*i16", "gains": "*fp32", "noise": "*fp32"}
-    types |= {"messages": "*u8", "seed": "i64", "message_bytes": "i64", "has_feedback": "i32", "senders": "i32"}
-    types |= {"weight": "fp32"}
-    constants = {"bits": bits, "step": reference.GRID_STEPS[bits], "kept_share": reference.KEPT_SHARES[bits]}
-    for kernel in (gpu.encode_kernel, gpu.decode_kernel):
-        signature = {name: types.get(name, "constexpr") for name in kernel.arg_names}
-        own = {name: value for name, value in constants.items() if name in signature}
-        source = triton.compiler.ASTSource(kernel, signature, own)
-        compiled = triton.compile(source, GPUTarget("cuda", architecture, 32), gpu.OPTIONS)
-        assert compiled.asm["cubin"] and compiled.metadata.shared <= 48 << 10
-    # The decoder must round alike on all devices.
-    assert not any(word in compiled.asm["ptx"] for word in ("approx", "tf32", "div.full"))
+def table_of(matrices, bits):
+    parts = tiles.split(matrices, 1, bits)
+    return tiles.Table(parts, bits, tiles.longest_message(parts, bits), CPU)
+
+
+def check_machine_code(architecture, dtype, bits):
+    compiled = compile_for(architecture, dtype, bits)
+    for name, kernel in compiled.items():
+        assert kernel.metadata.shared <= 48 << 10
+        assert machine_code.resources_of(kernel).spilled_bytes == 0, f"{name} spills: {architecture}, {dtype}, {bits}"
+        assert not re.search(r"\s(atom|red)\.", kernel.asm["ptx"]), f"{name} has atomics"
+    inexact = re.search(r"approx|tf32|div\.full|fma\.|(add|mul)\.f32", compiled["decode"].asm["ptx"])
+    assert not inexact, "the decoder must round alike on all devices"
+
+
+def check_that_launches_compile_nothing():
+    with ThreadPoolExecutor(1) as background:
+        compiled = background.submit(compile_for, "sm_80", torch.float32, 1).result()
+    launched = set()
+    run = triton.JITFunction.run
+
+    def record(kernel, *arguments, warmup, **options):
+        launched.add(run(kernel, *arguments, warmup=True, **options))
+
+    with mock.patch.object(triton.JITFunction, "run", record):
+        for seed, count, skipped in itertools.product((0, 1, 2**32 - 1), (1, 3, 16), (0, 1)):
+            table = table_of(count * [tiles.Matrix(32, 33)], 1)
+            values = torch.zeros(count * 32 * 33)[skipped:]
+            gpu.encode(table, seed, values, None, None)
+            gpu.encode(table, seed, values, table.new_feedback()[skipped:], table.new_noise()[skipped:])
+            gpu.decode(table, seed, table.new_messages().expand(1, count, -1)[..., 4 * skipped :], count, values)
+    assert launched == set(compiled.values()), "a launch needs a variant that compile_kernels() lacks"
+
+
+def check_the_training_images_check():
+    sys.modules.pop(compile_for.__module__)
+    runpy.run_module(compile_for.__module__, run_name="__main__")
+    for compiler in ("false", "no-such-compiler"):
+        with mock.patch.dict(os.environ, CC=compiler), pytest.raises(SystemExit, match="install gcc"):
+            runpy.run_module(compile_for.__module__, run_name="__main__")
+
+
+def check_cost():
+    codec = gpu_codec.Codec(1)
+    for machines, gpus in gpu_codec.CLUSTERS:
+        seconds = codec.step_seconds(gpu_codec.DDP_BUCKET, machines, gpus)
+        charged = cost.codec_seconds("cuda", gpu_codec.PARAMETERS, machines, gpus)
+        assert seconds.lower <= 0.030 or machines > 32, (machines, gpus, seconds)
+        assert math.isclose(charged, statistics.mean(seconds), rel_tol=0.1), (machines, gpus, charged, seconds)
+
+
+def check_against_reference(matrices, values, feedback):
+    table = table_of(matrices, 2)
+    results = []
+    for implementation in (gpu, reference):
+        errors = None if feedback is None else feedback.bfloat16()
+        noise = table.new_noise()
+        results.append((implementation.encode(table, 7, values, errors, noise), errors, noise))
+    (messages, errors, noise), (expected_messages, expected_errors, expected_noise) = results
+    assert (messages != expected_messages).float().mean() < 0.002
+    torch.testing.assert_close(noise, expected_noise, rtol=0.01, atol=0)
+    if feedback is not None:
+        assert errors.double().dist(expected_errors.double()) <= 0.05 * expected_errors.double().norm()
+    decoded = torch.ones(2, len(values) + 256)
+    gpu.decode(table, 7, messages[None], 1, decoded[0])
+    reference.decode(table, 7, messages[None], 1, decoded[1])
+    assert torch.equal(*decoded.view(torch.int32))
+
+
+def check_edges():
+    """Covers the largest indices, a long exact tile, extreme units, and feedback that must be dropped."""
+    torch.manual_seed(0)
+    check_against_reference([tiles.Matrix(1, 2051), tiles.Matrix(256, 255)], torch.randn(2051 + 256 * 255), None)
+    for size, error in ((0, 0), (1e-25, 1e-26), (1e35, 1e34), (1, 100), (1, math.inf), (1, math.nan)):
+        values = size * torch.randn(5, 259)
+        values[:, 7] = 0
+        check_against_reference([tiles.Matrix(5, 259)], values.flatten(), error * torch.randn(5 * 259))
 
 
 def check_shards():
@@ -47,12 +123,19 @@ def check_shards():
 
 
 if sys.argv[1] == "interpret":
-    for bits, dtype in VARIANTS:
-        kernels.check(gpu, torch.device("cpu"), TYPES[dtype], bits)
+    for variant in VARIANTS:
+        gpu.compile_kernels(*variant)
+        kernels.check(gpu, CPU, *variant)
+    check_edges()
     check_shards()
 elif sys.argv[1] == "compile":
-    compile_kernels(80, 1, "fp16")
-    compile_kernels(90, 8, "bf16")
+    check_that_launches_compile_nothing()
+    check_machine_code("sm_80", torch.float32, 1)
+    check_cost()
+    check_the_training_images_check()
+    check_machine_code("sm_90", torch.bfloat16, 8)
 else:
-    for architecture, variant in itertools.product((75, 80, 89, 90, 100), VARIANTS):
-        compile_kernels(architecture, *variant)
+    for variant in VARIANTS:
+        for architecture in (*gpu_codec.ARCHITECTURES, "sm_89"):
+            check_machine_code(architecture, *variant)
+        assert all(kernel.asm["hsaco"] for kernel in compile_for("gfx942", *variant).values())
