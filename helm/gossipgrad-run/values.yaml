@@ -15,7 +15,7 @@ imagePullPolicy: ""
 imagePullSecrets: []
 
 # -- The script's command, as a list or as one string to split into words. It runs in the image's WORKDIR, without a shell
-# @schema {type: [string, array, "null"], items: {type: [string, integer]}}
+# @schema {type: [string, array, "null"], items: {type: [string, number]}}
 command: null
 # -- The command is an unchanged DDP program, as for torchrun
 ddp: false
@@ -40,10 +40,10 @@ minWorkers: null
 # -- NVIDIA GPUs of each Pod
 # @schema {minimum: 0, maximum: 64}
 gpus: 0
-# -- Resources of each Pod. A worker has as many threads as its CPU limit, or else its CPU request
+# -- Resources of each Pod. auto = 1 CPU and 2Gi; with several GPUs, the limit if there is one, else that much for each GPU. A worker has as many threads as its CPU limit, or else its CPU request
 # @schema {$ref: resources}
 resources:
-  requests: {cpu: "1", memory: 2Gi}
+  requests: {cpu: auto, memory: auto}
 # -- Size of /dev/shm, through which DataLoader workers pass batches; what is used counts as memory
 # @schema {$ref: quantity}
 shmSize: 2Gi
@@ -111,6 +111,8 @@ podSecurityContext: {}
 # -- Merged into the container's security context
 # @schema {$ref: security}
 securityContext: {}
+# -- Add the capability IPC_LOCK, for RDMA, and allow privilege escalation; a script gets it only as root
+ipcLock: false
 # -- Priority class
 # @schema {$ref: optionalName}
 priorityClassName: ""

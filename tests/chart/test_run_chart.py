@@ -67,6 +67,7 @@ def test_kubernetes_accepts_a_run_with_an_example_of_every_value(version):
         (SCRIPT, {"workers.min": 2, "checkpoint.upload": True, "model.upload": True, "workers.dedicated": True}),
         ({"command": "python 'a b' '$(HOME)'"}, {"script.command": ["python", "a b", "$(HOME)"]}),
         ({"command": ["python", 10_000_000, "$$"]}, {"script.command": ["python", "10000000", "$$"]}),
+        ({"command": ["a", 3e-4, -0.5, 1.5e-8, 0]}, {"script.command": ["a", "0.0003", "-0.5", "1.5e-8", "0"]}),
         ({"command": "python \\\r\n a.py\r\n --fast\r\n"}, {"script.command": ["python", "a.py", "--fast"]}),
         (SCRIPT | {"workers": 8, "minWorkers": 3}, {"workers.min": 3, "workers.max": 8}),
         (SCRIPT | {"job": {"workers": {"max": 5}}}, {"workers.min": 5, "workers.max": 5}),
@@ -101,7 +102,7 @@ def test_ggctl_gets_the_job_that_the_values_describe(values, expected, tmp_path)
         (SCRIPT | {"workers": 2, "minWorkers": 3}, "have 2 workers and need 3"),
         (SCRIPT | {"files": {"train.py": "src/train.py"}}, "--set-file"),
         (SCRIPT | {"files": {"src/train.py": "pass"}}, "plain name"),
-        ({"command": ["python", 1.10]}, "command"),
+        ({"command": ["python", True]}, "command"),
         ({"jobFile": "spec: {"}, "not valid YAML"),
         ({"jobFile": "job.yaml"}, "--set-file"),
         ({"jobFile": LENET, "gpus": 2}, "uses one GPU"),
@@ -111,6 +112,35 @@ def test_wrong_values_are_refused(values, words):
     done = template(values)
     assert done.returncode != 0
     assert words in done.stderr
+
+
+@pytest.mark.parametrize("version", HELMS)
+@pytest.mark.parametrize(
+    ("gpus", "resources", "requests"),
+    [
+        (0, {}, {"cpu": "1", "memory": "2Gi"}),
+        (1, {"limits": {"cpu": 4}}, {"cpu": "1", "memory": "2Gi"}),
+        (8, {}, {"cpu": "8", "memory": "16Gi"}),
+        (0, {"limits": {"nvidia.com/gpu": 4}}, {"cpu": "4", "memory": "8Gi"}),
+        (8, {"requests": {"cpu": "1"}}, {"cpu": "1", "memory": "16Gi"}),
+        (8, {"requests": {"cpu": None, "memory": 10**10}}, {"memory": 10**10}),
+        (8, {"limits": {"memory": "12Gi"}}, {"cpu": "8", "memory": "12Gi"}),
+        (8, {"requests": None}, None),
+    ],
+)
+def test_requests_grow_with_the_gpus_unless_they_are_given(gpus, resources, requests, version):
+    done = template(SCRIPT | {"gpus": gpus, "resources": resources}, version=version)
+    assert done.returncode == 0, done.stderr
+    assert container_of(objects_of(done.stdout)[-1])["resources"].get("requests") == requests
+
+
+def test_a_pod_may_lock_memory_only_on_request():
+    closed = container_of(job_of(SCRIPT))["securityContext"]
+    assert closed == {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}
+    values = SCRIPT | {"ipcLock": True, "securityContext": {"capabilities": {"add": ["DAC_OVERRIDE"]}}}
+    opened = container_of(job_of(values))["securityContext"]
+    assert opened["capabilities"] == {"drop": ["ALL"], "add": ["DAC_OVERRIDE", "IPC_LOCK"]}
+    assert opened["allowPrivilegeEscalation"]
 
 
 def test_a_second_command_fails_the_job_without_a_retry(tmp_path, capfd):

@@ -1,10 +1,9 @@
 {{- $training := include "run.training" . | fromJson }}
 {{- $secrets := include "run.secrets" . | fromJson }}
 {{- $jobFile := include "run.jobFile" . }}
-{{- $resources := deepCopy (default dict .Values.resources) }}
+{{- $resources := include "run.resources" . | fromJson }}
 {{- $tolerations := default list .Values.tolerations }}
-{{- with int $training.gpus }}
-{{- $resources = mergeOverwrite $resources (dict "limits" (dict "nvidia.com/gpu" .)) }}
+{{- if $training.gpus }}
 {{- $tolerations = append $tolerations (dict "key" "nvidia.com/gpu" "operator" "Exists" "effect" "NoSchedule") }}
 {{- end }}
 {{- $scratch := dict "/tmp" "tmp" "/var/lib/gossipgrad" "work" "/dev/shm" "shm" }}
@@ -155,8 +154,7 @@ spec:
             failureThreshold: 6
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
-            {{- $closed := dict "allowPrivilegeEscalation" false "capabilities" (dict "drop" (list "ALL")) }}
-            {{- mergeOverwrite $closed (default dict .Values.securityContext) | toYaml | nindent 12 }}
+            {{- include "run.securityContext" . | nindent 12 }}
           volumeMounts:
             {{- range $path, $name := $scratch }}
             - {name: gossipgrad-{{ $name }}, mountPath: {{ $path }}}
