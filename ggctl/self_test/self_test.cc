@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "core/clock.h"
 #include "ggctl/cluster/local_cluster.h"
 #include "ggctl/cluster/temp_folder.h"
@@ -64,9 +65,10 @@ class SelfTestRun {
     if (precisions.empty()) precisions = {"fp32"};
     for (const std::string& precision : precisions) Train(cpu, precision, "auto");
 
-    const std::vector<TestedDevice> gpu_pairs = TestGpus(FindGpus(checks));
+    const Words gpus = FindGpus(checks);
+    const std::vector<TestedDevice> gpu_pairs = TestGpus(gpus);
     // torch brings its own CUDA, so this does not depend on the worker's.
-    if (!gpu_pairs.empty()) TestScript(gpu_pairs.front());
+    if (!gpus.empty()) TestScript({"cuda", absl::StrJoin(gpus, ",")});
 
     for (const char* link : {"shared-memory", "grpc"}) {
       RunWorkerPart(absl::StrCat("bandwidth ", link), link, cpu);

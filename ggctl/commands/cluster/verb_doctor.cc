@@ -26,11 +26,11 @@ struct DoctorFlags {
   std::vector<std::string> folders;
   std::string wait = "3s", output;
   bool self_test = false;
-  std::string report_file, bin_folder, part_timeout = "3m";
+  std::string report_file, bin_folder, part_timeout = "5m";
 };
 
 ExitCode StartSelfTest(Session& session, const DoctorFlags& options) {
-  const auto timeout = ParseTimeOption("--part-timeout", options.part_timeout, "3m");
+  const auto timeout = ParseTimeOption("--part-timeout", options.part_timeout, "5m");
   if (!timeout.ok()) return session.Fail(timeout.status());
   if (*timeout <= absl::ZeroDuration()) {
     return session.Fail(ExitCode::kUsage, "--part-timeout: expected more than 0s");
