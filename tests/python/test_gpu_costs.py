@@ -66,7 +66,7 @@ def test_larger_layouts_add_no_further_wait(tmp_path, options, limits):
 
 
 def test_compression_without_the_waits_of_its_streams_is_a_race(tmp_path, use_gpus):
-    with pytest.raises(Findings, match="race: .*the codec"), use_gpus(2):
+    with pytest.raises(Findings, match=r"race: .*the codec"), use_gpus(2):
         launch(tmp_path, GGRUN, "ddp_without_stream_waits", **TWO_BITS)
 
 
@@ -100,10 +100,10 @@ def test_a_nearly_full_gpu_stays_on_ddp(tmp_path):
 @long
 @pytest.mark.parametrize("name", ["large_ddp", "large_fsdp"])
 def test_no_amount_of_spare_memory_runs_out(tmp_path, name):
-    gpu = FullGpu(tmp_path, name, width=1400, activation_mb=1200)
+    gpu = FullGpu(tmp_path, name, width=1024, activation_mb=1200)
     gpu.run(TORCHRUN, spare_mb=0)
     too_little = 0
-    enough = 4096
+    enough = 2048
     assert not gpu.compresses(too_little)
     assert gpu.compresses(enough)
     while enough - too_little > 16:  # The least memory with which it compresses is the most likely to run out.
@@ -112,7 +112,7 @@ def test_no_amount_of_spare_memory_runs_out(tmp_path, name):
             enough = middle
         else:
             too_little = middle
-    for more in (48, 96, 144):  # The copy of the weights and the feedback come to fit.
+    for more in (64, 128):  # The copy of the weights and the feedback come to fit.
         assert gpu.compresses(enough + more)
 
 

@@ -3,11 +3,14 @@
 
 import functools
 import re
+import time
 
 import pytest
 import test_frameworks
 from test_by_hand import by_hand
 from test_unchanged import CASES, GGRUN, RELAYED, TORCHRUN, TWO_BITS, assert_like, on_one_machine, unchanged
+
+from gossipgrad._self_test import parts
 
 # isort: split
 import sharded
@@ -96,18 +99,23 @@ def test_all_that_torchs_collectives_promise(tmp_path):
 
 @long
 @gpu(2)
-@pytest.mark.parametrize("script", [unchanged, sharded], ids=["ddp", "fsdp"])
-@pytest.mark.parametrize(
-    "variables",
-    [
-        pytest.param({"TORCH_DISTRIBUTED_DEBUG": "DETAIL"}, id="debug"),
-        # Torch chooses its allocator when it is loaded.
-        pytest.param({"PYTORCH_CUDA_ALLOC_CONF": "backend:cudaMallocAsync", "TEST_PLAIN": "1"}, id="cudaMallocAsync"),
-    ],
-)
-def test_torchs_settings_do_not_prevent_compression(tmp_path, script, variables):
-    said = on_one_machine(tmp_path, GGRUN, "plain", script=script.__file__, **TWO_BITS, **variables)["plain"]["said"]
+@pytest.mark.parametrize(("script", "name"), [(unchanged, "clips"), (sharded, "gradient_is_the_mean")])
+def test_torchs_debug_mode_does_not_prevent_compression(tmp_path, script, name):
+    variables = {"TORCH_DISTRIBUTED_DEBUG": "DETAIL"}
+    said = on_one_machine(tmp_path, GGRUN, name, script=script.__file__, **TWO_BITS, **variables)[name]["said"]
     assert "compressing" in said and "returning" not in said
+
+
+@long
+@gpu(1)
+@pytest.mark.plain  # Torch chooses its allocator when it is loaded.
+def test_cuda_malloc_async_does_not_prevent_compression():
+    """Torch 2.16 cannot start NCCL with that allocator. On one GPU, the self-test's program takes gloo."""
+    variables = {"PYTORCH_CUDA_ALLOC_CONF": "backend:cudaMallocAsync", **TWO_BITS}
+    first, second = parts._run("training", "cuda", 2, time.monotonic() + 600, **variables)
+    for method in ("DDP", "FSDP"):
+        assert "compressing" in first[method]["said"] and "returning" not in first[method]["said"]
+        assert first[method]["loss"] == second[method]["loss"] < 0.8
 
 
 @long

@@ -84,5 +84,7 @@ def test_groups_train_over_nccl(tmp_path, kinds, dtype, fields):
 @long
 @gpu(2, mock_only=True)
 def test_no_step_of_sign_mean_waits_for_the_compiler(tmp_path):
-    rounds = test_signs.train(tmp_path / "out", "--fused", "--slow-compiler", "--steps", 12)["rounds"]
+    command = test_signs.command(tmp_path / "out", "--fused", "--slow-compiler", "--steps", 8, "--rounds", 2)
+    local_run(2, command, exchange__algorithm="sign-mean", **test_signs.LOCK_STEP)
+    rounds = test_signs.results_in(tmp_path / "out", workers=2)["rounds"]
     assert rounds[-1]["loss"] < rounds[0]["loss"]

@@ -181,12 +181,17 @@ def a_tensor_that_lags_travels_wider():
 def swaps_weights_inside_a_pass():
     run = Run()
 
-    def run_teacher(*_):
+    def negate():
         run.weight.data.neg_()
+        if ON_GPU:  # FSDP's own streams wait for the program's only at the start of a pass.
+            torch.cuda.synchronize()
+
+    def run_teacher(*_):
+        negate()
         with torch.no_grad():
             run.model[2](torch.zeros(101, device=DEVICE))
         assert run.used.pop().equal(whole(run.weight))
-        run.weight.data.neg_()
+        negate()
 
     run.model[3].register_forward_pre_hook(run_teacher)
     return run.train(steps=12)

@@ -2,7 +2,6 @@
 """Trains until it is stopped. As a DDP program, it waits at one moment of its saves until the file `go` exists."""
 
 import argparse
-import os
 import signal
 import time
 from pathlib import Path

@@ -33,7 +33,7 @@ void mock_use_on_host(const void* begin, size_t bytes, const char* name) {
 }
 
 void mock_begin_thread() {
-  pthread_setname_np(pthread_self(), "python");
+  pthread_setname_np(pthread_self(), "mock_python");
 }
 
 void mock_send_clock(int64_t mailbox) {

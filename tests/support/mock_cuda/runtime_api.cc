@@ -300,6 +300,11 @@ cudaError_t cudaMemcpyAsync(void* target, const void* source, size_t bytes, cuda
   return cudaSuccess;
 }
 
+cudaError_t cudaMemcpy(void* target, const void* source, size_t bytes, cudaMemcpyKind kind) {
+  cudaMemcpyAsync(target, source, bytes, kind, nullptr);
+  return cudaStreamSynchronize(nullptr);
+}
+
 cudaError_t cudaMemcpyPeerAsync(void* target, int, const void* source, int, size_t bytes,
                                 cudaStream_t stream) {
   return cudaMemcpyAsync(target, source, bytes, cudaMemcpyDefault, stream);

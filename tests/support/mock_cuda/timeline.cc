@@ -21,16 +21,26 @@ constexpr uintptr_t kMaxDefaultHandle = 2;  // This is cudaStreamPerThread.
 // Torch synchronizes the stream after a copy that has blocked anyway. The two count as one wait.
 thread_local const Stream* drained_by_copy = nullptr;
 
-bool ThreadNameStartsWith(const char* prefix) {
+std::string ThreadName() {
   char name[16] = {};
   pthread_getname_np(pthread_self(), name, sizeof name);
-  return std::string(name).starts_with(prefix);
+  return name;
 }
 
-// A thread inherits the name of its creator, so threads.py renames those that Python starts.
+// A thread inherits the name of its creator, so only the first to ask with a name is autograd's.
+bool ClaimAutogradName() {
+  return ThreadName().starts_with("pt_autograd") && Count("thread " + ThreadName()) == 1;
+}
+
 bool IsProgramThread() {
-  thread_local const bool is_program = gettid() == getpid() || ThreadNameStartsWith("pt_autograd");
+  thread_local const bool is_program = gettid() == getpid() || ClaimAutogradName();
   return is_program;
+}
+
+// NCCL's watchdog has no fixed name. python_api.cc names the threads that Python starts.
+bool MayBeWatchdog() {
+  return !IsProgramThread() && ThreadName() != "mock_python" &&
+         !ThreadName().starts_with("pt_gloo");
 }
 
 }  // namespace
@@ -152,6 +162,8 @@ bool Timeline::Poll(Event& event) {
   const double due = std::max(event.first_poll_seconds + kPollLagSeconds, event.clock.seconds);
   if (now < due && !seen_by_any_thread_.CoversAll(event.clock)) return false;
   Observe(event.clock);
+  // The watchdog polls every collective, but no program may rely on that.
+  if (!MayBeWatchdog()) copies_.FinishCovered(event.clock);
   return true;
 }
 
@@ -207,14 +219,12 @@ void Timeline::Wait(VectorClock clock) {
     never_notified.WaitFor(&mutex_, std::chrono::nanoseconds(nanoseconds));
   }
   Observe(clock);
+  copies_.FinishCovered(clock);
 }
 
 void Timeline::Observe(const VectorClock& clock) {
   ThreadClock().Join(clock);
   seen_by_any_thread_.Join(clock);
-  // Torch's watchdog polls every collective, but no program may rely on that.
-  thread_local const bool is_watchdog = ThreadNameStartsWith("pt_nccl");
-  if (!is_watchdog) copies_.FinishCovered(clock);
 }
 
 }  // namespace gg::mock_cuda
