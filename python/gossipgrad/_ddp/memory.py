@@ -15,7 +15,7 @@ import torch
 
 from . import torch_private
 
-# These are factors on the program's peak. A later batch may be larger, and the allocator leaves gaps.
+# These are factors on the program's peak. A later batch may be larger.
 _MIN_MARGIN = 1.02
 _MAX_MARGIN = 1.1
 
@@ -30,7 +30,7 @@ class Account:
         self._max_granted = 0.0
         # These peaks are the program's own. It may reset those of torch.
         self._peak_used = 0.0
-        self._peak_reserved = 0.0
+        self._peak_held = 0.0  # With the gaps in the allocator's segments, which it cannot return.
         if device.type == "cuda":
             torch_private.on_out_of_memory(self._explain)
 
@@ -42,7 +42,8 @@ class Account:
         figures = torch.cuda.memory_stats(self._device)
         used = max(figures["allocated_bytes.all.peak"], figures["active_bytes.all.peak"])
         self._peak_used = max(self._peak_used, used - self._max_granted)
-        self._peak_reserved = max(self._peak_reserved, figures["reserved_bytes.all.peak"] - self._max_granted)
+        held = min(figures["reserved_bytes.all.peak"], used + figures["inactive_split_bytes.all.peak"])
+        self._peak_held = max(self._peak_held, held - self._max_granted)
 
     def _capacity(self) -> float:
         cuda: Any = torch.cuda
@@ -52,17 +53,17 @@ class Account:
             allowed *= cuda.get_per_process_memory_fraction(self._device) or 1
         return float(min(free + cuda.memory_reserved(self._device), allowed))
 
+    def _unused(self, margin: float) -> float:
+        self.note_peak()
+        return self._capacity() - max(self._peak_held, margin * self._peak_used) - self.expected_bytes
+
     def spare_bytes(self) -> float:
         """Returns the room for what compression can do without. It may be negative."""
-        self.note_peak()
-        return self._capacity() - _MAX_MARGIN * self._peak_used - self.expected_bytes - self._granted()
+        return self._unused(_MAX_MARGIN) - self._granted()
 
     def essential_room(self) -> float:
         """Returns the room for communicators and scratch, to which all other grants give way. It may be negative."""
-        self.note_peak()
-        peak = min(max(self._peak_reserved, _MIN_MARGIN * self._peak_used), _MAX_MARGIN * self._peak_used)
-        essential = sum(grant.size for grant in self.grants if grant.is_essential)
-        return self._capacity() - peak - self.expected_bytes - essential
+        return self._unused(_MIN_MARGIN) - sum(grant.size for grant in self.grants if grant.is_essential)
 
     def _explain(self, device_index: int, *_: int) -> None:
         taken = sorted(f"{grant.size / 1e9:.2g} GB for {grant.purpose}" for grant in self.grants if grant.size)
