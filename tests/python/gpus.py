@@ -9,6 +9,7 @@ import fcntl
 import functools
 import importlib.metadata
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -66,13 +67,21 @@ def on_mock(server_variables, count):
     """Gives the programs that start inside the block so many GPUs. Its end raises the findings, if there are any."""
     with tempfile.TemporaryDirectory() as directory:
         own = {"MOCK_CUDA_DIRECTORY": directory, "CUDA_VISIBLE_DEVICES": ",".join(map(str, range(count)))}
-        findings = Path(directory, "findings")
         try:
             with mock.patch.dict(os.environ, COMMON | server_variables | own):
                 yield
         finally:
-            if findings.exists():
-                raise Findings(findings.read_text())
+            if findings := "".join(file.read_text() for file in Path(directory).glob("findings*")):
+                raise Findings(findings)
+
+
+def excuse(pattern):
+    """Drops the mock's findings so far whose text and stack match. This is for mistakes of torch's own."""
+    if "MOCK_CUDA_DIRECTORY" not in os.environ:
+        return
+    for file in Path(os.environ["MOCK_CUDA_DIRECTORY"]).glob("findings-*"):
+        findings = re.split("(?=mock CUDA: )", file.read_text())
+        file.write_text("".join(each for each in findings if not re.search(pattern, each)))
 
 
 def on_real_gpus(count):

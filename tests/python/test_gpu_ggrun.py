@@ -5,6 +5,7 @@ import functools
 import re
 import time
 
+import gpus
 import pytest
 import test_frameworks
 from test_by_hand import by_hand
@@ -113,6 +114,8 @@ def test_cuda_malloc_async_does_not_prevent_compression():
     """Torch 2.16 cannot start NCCL with that allocator. On one GPU, the self-test's program takes gloo."""
     variables = {"PYTORCH_CUDA_ALLOC_CONF": "backend:cudaMallocAsync", **TWO_BITS}
     first, second = parts._run("training", "cuda", 2, time.monotonic() + 600, **variables)
+    # FSDP allocates the gradients on a stream of its own, which does not wait for the optimizer before it frees them.
+    gpus.excuse(r"cudaFreeAsync .*\nStack .*\n.* in zero_grad")
     for method in ("DDP", "FSDP"):
         assert "compressing" in first[method]["said"] and "returning" not in first[method]["said"]
         assert first[method]["loss"] == second[method]["loss"] < 0.8

@@ -64,7 +64,7 @@ class Gradients:
         self._flags = torch.frombuffer(memory, dtype=torch.float32, count=count, offset=opened["scratch"])
         first = opened["gradients"][0]
         region = torch.frombuffer(memory, dtype=torch.float32, count=(opened["scratch"] - first) // 4, offset=first)
-        self._new_buckets = lambda size: Buckets(replica, region, size, send)
+        self._new_buckets = functools.partial(Buckets, replica, region, send=send)
         self._pinned_buckets: Buckets | None = None
         self._fits_bus = fits_bus(self._weights.values())
         self._buckets: Buckets | None = None  # if this step has them

@@ -45,7 +45,8 @@ void Report(const std::string& kind, const std::string& text) {
   Count(kind);
   const std::string line = "mock CUDA: " + kind + ": " + text;
   if (Count(line) > 1) return;
-  const int file = open(SharedPath("findings").c_str(), O_WRONLY | O_CREAT | O_APPEND, 0600);
+  const std::string path = SharedPath("findings-" + std::to_string(gettid()));
+  const int file = open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND, 0600);
   WriteWithStack(STDERR_FILENO, line);
   if (file < 0) _exit(1);  // No finding may get lost.
   WriteWithStack(file, line);

@@ -20,7 +20,7 @@ std::string SharedPath(const std::string& name);
 int64_t Count(const std::string& name, int64_t added = 1);
 
 // Counts a mistake under its `kind`. A new text also goes to the standard error and to the shared
-// file `findings`, with the Python stack.
+// file `findings-THREAD`, with the Python stack.
 void Report(const std::string& kind, const std::string& text);
 
 // Reports a mistake that the program cannot survive, and ends the process.
