@@ -8,21 +8,23 @@ that made it, so the next run can remove what a killed run has left.
 import contextlib
 import ctypes
 import fcntl
+import json
 import os
 import re
 import shutil
 import struct
 import subprocess
 import uuid
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import Self, TextIO
+from typing import NamedTuple, Self, TextIO
 
 from . import processes
 
 PREFIX = "gg-net"
 SUBNET = "10.213.77"
 SWITCH = "switch"
+CORE = "bridge0"
 # The token bucket holds one tick of the kernel's clock: with less, tbf cannot reach its rate.
 BURST_SECONDS = 0.004
 LEAST_BURST = 64_000  # bytes; one packet as TCP hands it down
@@ -165,7 +167,7 @@ class Network(Namespaces):
 
     def _build(self, *hosts: Host) -> None:
         self._space(SWITCH)
-        ip("-n", self.space(SWITCH), "link", "add", "bridge0", "up", "type", "bridge")
+        self._add_bridge(CORE)
         for host in hosts:
             self._machine(host)
 
@@ -174,8 +176,14 @@ class Network(Namespaces):
         self._space(host)
         self._ports[host] = f"port{len(self._ports)}"
         self._add_link(host)
-        ip("-n", self.space(SWITCH), "link", "set", self._ports[host], "master", "bridge0", "up")
+        self._plug(self._ports[host], CORE)
         self._bring_up(host, address)
+
+    def _add_bridge(self, bridge: str) -> None:
+        ip("-n", self.space(SWITCH), "link", "add", bridge, "up", "type", "bridge")
+
+    def _plug(self, device: str, bridge: str) -> None:
+        ip("-n", self.space(SWITCH), "link", "set", device, "master", bridge, "up")
 
     def _add_link(self, host: Host) -> None:
         peer = ("peer", "name", "eth0", "netns", self.space(host))
@@ -199,55 +207,128 @@ class Network(Namespaces):
         ip("-n", space, "rule", "add", "pref", 5, "iif", "eth0", "from", self.address[sender], "blackhole")
 
 
-class ShapedNetwork(Network):
-    """Connects hosts 0, 1, ... for a benchmark. Host 0's link is neither limited nor delayed.
+class _Link(NamedTuple):
+    """Names the two devices of a cable: one in the namespace of `host`, and a port of the switch."""
 
-    `round_trip_ms` applies between any two other hosts, and needs gg-bench-delay as `delay_line`.
+    host: Host
+    device: str
+    port: str
+
+    def ends(self) -> list[tuple[Host, str]]:
+        return [(self.host, self.device), (SWITCH, self.port)]
+
+
+class ShapedNetwork(Network):
+    """Connects hosts 0, 1, ... over links with a rate, a delay and loss.
+
+    Host 0 is for a coordinator: its own link has none of these. The other hosts form sites, whose
+    sizes `sites` gives in order; by default each host is a site. The hosts of a site reach each
+    other directly, and share one link to everything else.
+
+    `round_trip_ms` and `loss_percent` (of the packets, in each direction) apply between any two
+    sites, and need gg-bench-delay as `delay_line`. TCP uses CUBIC, whatever this machine's default.
     """
 
-    def __init__(self, hosts: int, round_trip_ms: float = 0, delay_line: Path | None = None) -> None:
+    def __init__(
+        self,
+        hosts: int,
+        round_trip_ms: float = 0,
+        delay_line: Path | None = None,
+        *,
+        loss_percent: float = 0,
+        sites: Sequence[int] | None = None,
+        seed: int = 0,
+    ) -> None:
+        sizes = sites or [1] * (hosts - 1)
+        if sum(sizes) != hosts - 1 or not all(size > 0 for size in sizes):
+            raise ValueError(f"the sites {sites} must hold the {hosts - 1} hosts after host 0")
         self.hosts = hosts
-        self._round_trip_ms = round_trip_ms
-        self._delay_line = delay_line
-        self._taps: list[int] = []
+        self.site_of = dict(enumerate((site for site, size in enumerate(sizes) for _ in range(size)), 1))
+        self._uplinks: list[_Link] = []  # by site
+        self._taps: dict[str, int] = {}  # the descriptor for each device
         super().__init__(*range(hosts))
-
-    def _build(self, *hosts: Host) -> None:
-        super()._build(*hosts)
-        if not self._taps:
-            return
-        microseconds = round(self._round_trip_ms * 1000 / 4)  # a round trip passes two links twice
         try:
-            delay_line = processes.start([self._delay_line, microseconds, *self._taps], pass_fds=self._taps)
+            self._uplinks = [self._add_site(site) for site in range(len(sizes))]
+            if round_trip_ms or loss_percent:
+                self._start_delay_line(delay_line, round_trip_ms, loss_percent, seed)
+            self.set_congestion_control("cubic")
+        except BaseException:
+            self.close()
+            raise
+
+    def _link_of(self, host: int) -> _Link:
+        return _Link(host, "eth0", self._ports[host])
+
+    def _add_site(self, site: int) -> _Link:
+        """Gives the site's hosts a bridge of their own, and returns the link that they share."""
+        members = [host for host in self.site_of if self.site_of[host] == site]
+        if len(members) == 1:
+            return self._link_of(members[0])
+        link = _Link(SWITCH, f"up{site}", f"down{site}")
+        ip("-n", self.space(SWITCH), "link", "add", link.device, "type", "veth", "peer", "name", link.port)
+        self._add_bridge(f"site{site}")
+        for device in (link.device, *(self._ports[host] for host in members)):
+            self._plug(device, f"site{site}")
+        self._plug(link.port, CORE)
+        return link
+
+    def _add_tap(self, bridge: str) -> int:
+        device = f"tap{len(self._taps)}"
+        self._taps[device] = self._open_tun(SWITCH, device, ETHERNET_FRAMES)
+        # A long queue loses nothing while the delay line waits for a CPU.
+        ip("-n", self.space(SWITCH), "link", "set", device, "txqueuelen", 20_000)
+        self._plug(device, bridge)
+        return self._taps[device]
+
+    def _start_delay_line(self, program: Path | None, round_trip_ms: float, loss_percent: float, seed: int) -> None:
+        microseconds = round(round_trip_ms * 1000 / 4)  # a round trip passes two links twice
+        command = [program, round(loss_percent * 10_000), seed, self._add_tap(CORE), 0]
+        for site in range(len(self._uplinks)):
+            self._add_bridge(f"edge{site}")
+            command += [self._add_tap(f"edge{site}"), microseconds]
+            self.restore_site(site)
+        try:
+            delay_line = processes.start(command, pass_fds=list(self._taps.values()))
         except OSError as error:
             raise Unavailable(f"cannot start the delay line: {error}; build gg-bench-delay") from None
         self._cleanup.callback(processes.end, [delay_line])
 
-    def _link_ends(self, host: Host) -> list[tuple[Host, str]]:
-        return [(host, "eth0"), (SWITCH, self._ports[host])]
-
-    def _add_link(self, host: Host) -> None:
-        if self._round_trip_ms and host != 0:
-            self._taps += [self._open_tun(end, device, ETHERNET_FRAMES) for end, device in self._link_ends(host)]
-        else:
-            super()._add_link(host)
+    def _shape(self, link: _Link, mbit: float, least_burst: int, queue_ms: int) -> None:
+        burst = max(least_burst, int(mbit * 1e6 / 8 * BURST_SECONDS))
+        for end, device in link.ends():
+            self._throttle(end, device, mbit, burst, queue_ms)
 
     def shape_all(self, mbit: float, least_burst: int = LEAST_BURST, queue_ms: int = QUEUE_MS) -> None:
-        """Limits every link but host 0's, in both directions."""
-        burst = max(least_burst, int(mbit * 1e6 / 8 * BURST_SECONDS))
-        for host in range(1, self.hosts):
-            for end, device in self._link_ends(host):
-                self._throttle(end, device, mbit, burst, queue_ms)
+        """Limits the link of every site, in both directions."""
+        for link in self._uplinks:
+            self._shape(link, mbit, least_burst, queue_ms)
 
-    def set_congestion_control(self, algorithm: str) -> None:
-        """Sets the algorithm for the new connections of all hosts."""
+    def shape_host(self, host: int, mbit: float, least_burst: int = LEAST_BURST, queue_ms: int = QUEUE_MS) -> None:
+        """Limits one host's own link in both directions, within its site too. Call shape_all first."""
+        self._shape(self._link_of(host), mbit, least_burst, queue_ms)
+
+    def cut_site(self, site: int) -> None:
+        """Silently drops all packets between the site and everything else."""
+        ip("-n", self.space(SWITCH), "link", "set", self._uplinks[site].port, "nomaster")
+
+    def restore_site(self, site: int) -> None:
+        self._plug(self._uplinks[site].port, f"edge{site}" if self._taps else CORE)
+
+    def bytes_from_site(self, site: int) -> int:
+        """Returns how many bytes have left the site so far, with headers and retransmissions."""
+        (device,) = json.loads(ip("-n", self.space(SWITCH), "-json", "-stats", "link", "show", self._uplinks[site].port))
+        return int(device["stats64"]["rx"]["bytes"])
+
+    def set_congestion_control(self, algorithm: str, locked: bool = False) -> None:
+        """Sets the algorithm for the new connections of all hosts. No program can change a locked one."""
+        choice = ("congctl", "lock", algorithm) if locked else ("congctl", algorithm)
         for host in range(self.hosts):
-            ip("-n", self.space(host), "route", "replace", f"{SUBNET}.0/24", "dev", "eth0", "congctl", algorithm)
+            ip("-n", self.space(host), "route", "replace", f"{SUBNET}.0/24", "dev", "eth0", *choice)
 
     def set_mtu(self, mtu: int) -> None:
-        for host in range(self.hosts):
-            for end, device in self._link_ends(host):
-                ip("-n", self.space(end), "link", "set", device, "mtu", mtu)
+        links = {*self._uplinks, *map(self._link_of, range(self.hosts))}
+        for end, device in [end for link in links for end in link.ends()] + [(SWITCH, tap) for tap in self._taps]:
+            ip("-n", self.space(end), "link", "set", device, "mtu", mtu)
 
     def opened_connections(self, host: int) -> int:
         """Returns how many TCP connections the host has dialled."""
