@@ -35,7 +35,7 @@ class Machines:
     def mean(self, serial: int, gradients: list[Tensor]) -> Tensor:
         pairs = list(zip(self._ranks, gradients, strict=True))
         received = torch.stack([rank.encode(serial, own) for rank, own in pairs], 1)
-        if self._ranks[0].has_owners:
+        if len(received) > 1:  # The parts have owners.
             received = torch.stack([rank.answer(serial, received[i], own) for i, (rank, own) in enumerate(pairs)], 1)
         for rank, own in pairs if is_due(serial - 1) else pairs[:1]:  # All decode alike, but each measures its noise.
             rank.decode(serial, received[:1], own)

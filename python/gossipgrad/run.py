@@ -19,11 +19,13 @@ from ._ddp.setting import (
     is_job,
     is_on,
     mode,
+    route,
 )
 
-_DESCRIPTION = f"""Runs an unchanged DDP program as torchrun does, and compresses its traffic if the link between its
-machines is the limit. {VARIABLE}=compress always compresses, and {VARIABLE}=off never does.
+_DESCRIPTION = f"""Runs an unchanged DDP or FSDP2 program as torchrun does, and compresses its traffic if the link
+between its machines is the limit. {VARIABLE}=compress always compresses, and {VARIABLE}=off never does.
 GOSSIPGRAD_BITS=1, 2, 4 or 8 fixes the bits of a compressed value.
+GOSSIPGRAD_ROUTE=torch, workers or tls chooses what carries them.
 {RESUME_VARIABLE}=1 makes a Hugging Face Trainer save on SIGTERM, and resume at its next start."""
 
 
@@ -40,6 +42,7 @@ def main() -> None:
     try:
         os.environ[VARIABLE] = mode()
         fixed_bits()
+        route()
         is_on(RESUME_VARIABLE)
     except LaunchError as error:
         sys.exit(f"ggrun: {error}")

@@ -46,6 +46,13 @@ def test_it_follows_a_link_that_changes():
     assert chosen == [DDP_BITS, 1, 4, DDP_BITS]
 
 
+def test_it_does_not_trade_bits_against_a_delay():
+    tuner = Tuner(32, 0.01)
+    tuner.bits = 8
+    tuner.delay_seconds = 0.5
+    assert tuner.choose([Step(0, 1.52, 0.52)] * 8, [8, 4, 2, 1]) == 8
+
+
 def report(updates, passes=32):
     return Report([Step(0, 1, 0)] * passes, updates, 1, [], False, "")
 

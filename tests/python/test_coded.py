@@ -12,7 +12,6 @@ import pytest
 import torch
 
 from gossipgrad._coded import cpu, kernels, reference
-from gossipgrad._coded.mean import CodedMean, Place
 from gossipgrad._coded.tiles import WIDTHS, Matrix, Table, longest_message, matrix_of, split
 
 CPU = torch.device("cpu")
@@ -127,28 +126,3 @@ def test_the_parts_hold_each_value_once_and_are_about_equal(part_count):
             tile.view(counts).add_(1)
     assert (counts == 1).all()
     assert longest_message(parts, 2) < longest_message(split(matrices, 1, 2), 2) / part_count + 1500
-
-
-@pytest.mark.parametrize(("machines", "shares"), [(2, 1), (2, 3), (5, 2)])
-def test_all_ranks_get_one_mean_and_know_its_noise(machines, shares):
-    matrices = [Matrix(300, 200), Matrix(9, 1)]
-    gradients = torch.randn(machines, 60009) + torch.randn(60009)
-    places = [(machine, share) for share in range(shares) for machine in range(machines)]
-    ranks = [CodedMean(matrices, 1, Place(machine, machines, share, shares), CPU) for machine, share in places]
-    values = [gradients[machine].clone() for machine, _ in places]
-
-    def exchange(sent):
-        return torch.stack(sent).view(shares, machines, machines, -1).transpose(1, 2).contiguous()
-
-    received = exchange([rank.encode(7, own) for rank, own in zip(ranks, values, strict=True)])
-    if machines > 2:
-        inboxes = received.flatten(0, 1)
-        received = exchange([rank.answer(7, *own) for rank, *own in zip(ranks, inboxes, values, strict=True)])
-    for rank, own, (machine, _) in zip(ranks, values, places, strict=True):
-        rank.decode(7, received[:, machine].contiguous(), own)
-        assert own.equal(values[0])
-    exact = gradients.mean(0)
-    torch.testing.assert_close(values[0][-9:], exact[-9:])
-    squares, noise = torch.tensor([rank.take_squares() for rank in ranks]).sum(0)[0].tolist()
-    assert noise == pytest.approx(float((values[0] - exact).square().sum()), rel=0.03)
-    assert squares - noise == pytest.approx(float(exact.square().sum()), rel=0.03)

@@ -8,8 +8,10 @@ from collections.abc import Sequence
 import torch
 from torch import Tensor
 
+from .._base.streams import borrowed
 from .kernels import kernels_for
-from .mean import Place
+from .mean import SITE_BITS, Place, Sender, SiteSum, Stage, norms_of
+from .schedule import shard_schedule
 from .tiles import Matrix, Table, Tile, longest_message, split
 
 # The share of a difference's squares that its code misses: the distortion of each grid for a normal distribution.
@@ -23,52 +25,89 @@ def _tiles_by_row(matrices: Sequence[Matrix], bits: int, rows: int) -> list[list
 
 
 class CodedScatter:
-    """Sums each row at its owner, in one hop. The owner's own term stays exact. `matrices` describe one row."""
+    """The state for summing each row at its owner. `matrices` describe one row. The attributes are as CodedMean's."""
 
     def __init__(self, matrices: Sequence[Matrix], bits: int, place: Place, device: torch.device) -> None:
+        self.matrices = matrices
+        self.place = place
+        self.schedule = schedule = shard_schedule(place.topology, place.machine)
         parts = _tiles_by_row(matrices, bits, place.machines)
-        self.message_bytes = longest_message(parts, bits)
-        self._sizes = [matrix.rows * matrix.columns for matrix in matrices]
-        self._place = place
-        self._kernels = kernels_for(device)
-        self._own = Table([parts[place.machine]], bits, self.message_bytes, device)
-        parts[place.machine] = []  # Its message is all zeros, and decodes to zeros.
-        self._others = Table(parts, bits, self.message_bytes, device)
-        self._feedback: Tensor | None = None
-        self._noise = self._others.new_noise()
-        self._norms: Tensor | None = None  # Of each matrix, in the sum that was measured.
+        sent = [[] if row == place.machine else part for row, part in enumerate(parts)]  # No tiles decode to zeros.
+        size = longest_message(parts, bits)
+        self.own = Table([parts[place.machine]], bits, size, device)
+        self.relayed = Sender(Table([sent[row] for row in schedule.relayed], bits, size, device))
+        self.site = SiteSum(parts, sent, schedule, place.machine, device) if len(schedule.neighbours) > 1 else None
+        self.norms: Tensor | None = None  # Of each matrix, in the sum that was measured.
+        self.widths = [size]
+        self.total_bytes = size * place.machines
+        if schedule.has_sites:
+            self.widths.insert(0, self.site.message_bytes if self.site else size)
+            self.total_bytes = longest_message(parts, SITE_BITS) * place.machines
 
     def set_feedback(self, is_on: bool) -> None:
-        if is_on != (self._feedback is not None):
-            self._feedback = self._others.new_feedback() if is_on else None
-
-    def _seed(self, serial: int, sender: int) -> int:
-        return (serial * self._place.machines + sender) % 2**32
-
-    def encode(self, serial: int, rows: Tensor) -> Tensor:
-        """Returns a message for each machine. The serial is equal on all ranks, and new for each sum."""
-        noise = self._noise if self._norms is None else None
-        seed = self._seed(serial, self._place.machine)
-        return self._kernels.encode(self._others, seed, rows.view(-1), self._feedback, noise)
-
-    def decode(self, serial: int, received: Tensor, rows: Tensor, total: Tensor) -> None:
-        """Sets `total` to the sum of this machine's row, from each machine's message. It overwrites that row."""
-        own = rows[self._place.machine]
-        total.copy_(own)
-        self._kernels.decode(self._own, self._seed(serial, 0), received[None], 1, rows.view(-1))
-        total.add_(own)
-        if self._norms is None:
-            dtype = torch.promote_types(total.dtype, torch.float32)
-            self._norms = torch.stack(torch._foreach_norm(torch.split(total, self._sizes), 2, dtype))
+        self.relayed.set_feedback(is_on)
 
     def take_squares(self) -> list[list[float]]:
         """Returns what CodedMean.take_squares() does."""
-        assert self._norms is not None
-        squares = [[norm**2, 0.0] for norm in self._norms.tolist()]
-        for tile, norm in zip(self._others.tiles, self._noise.tolist()):
-            squares[tile.matrix][1] += norm**2
-        self._norms = None
+        assert self.norms is not None
+        squares = [[norm**2, 0.0] for norm in self.norms.tolist()]
+        self.relayed.add_noise(squares, 1)
+        self.norms = None
         return squares
+
+
+class ScatteredSum:
+    """One sum of a CodedScatter: encode(), the hops with stages() between them, and decode().
+
+    The serial is equal on all ranks, and new for each sum. The owner's own term does not travel, and stays exact.
+    """
+
+    def __init__(self, state: CodedScatter, serial: int, dtype: torch.dtype) -> None:
+        self.measures = state.norms is None
+        self._state = state
+        self._serial = serial
+        self._dtype = dtype
+        self._own_term: Tensor | None = None  # It is kept if the sum is measured.
+        self._site_term: Tensor | None = None  # From the other machines of this site.
+
+    def _seed(self, site: int) -> int:
+        return (self._serial * self._state.schedule.site_count + site) % 2**32
+
+    def _scratch(self, device: torch.device) -> Tensor:
+        row_values = sum(matrix.rows * matrix.columns for matrix in self._state.matrices)
+        return torch.empty(self._state.place.machines, row_values, dtype=self._dtype, device=device)
+
+    def _encode_for_owners(self, rows: Tensor) -> Tensor:
+        return self._state.relayed.encode(self._seed(self._state.schedule.site), rows.view(-1), self.measures)
+
+    def encode(self, rows: Tensor) -> Tensor:
+        """Takes a row of values for each machine, and returns the rows of the first hop."""
+        if self.measures:
+            self._own_term = rows[self._state.place.machine].clone()
+        site = self._state.site
+        return site.encode(self._serial, rows.view(-1)) if site else self._encode_for_owners(rows)
+
+    def _relay(self, received: Tensor) -> Tensor:
+        if not self._state.site:
+            return received
+        rows = self._scratch(received.device)
+        self._state.site.decode(self._serial, received, 1, rows.view(-1))
+        self._site_term = rows[self._state.place.machine].clone()
+        return self._encode_for_owners(rows)
+
+    def stages(self) -> list[Stage]:
+        return [self._relay] if self._state.schedule.has_sites else []
+
+    def decode(self, received: Tensor) -> Tensor:
+        """Returns the sum of the other machines' terms for this one."""
+        rows = self._scratch(received.device)
+        kernels_for(rows.device).decode(self._state.own, self._seed(0), received[None], 1, rows.view(-1))
+        others = rows[self._state.place.machine]
+        if self._site_term is not None:
+            others += borrowed(self._site_term)
+        if self._own_term is not None:
+            self._state.norms = norms_of(others + borrowed(self._own_term), self._state.matrices)
+        return others
 
 
 class CodedDifference:

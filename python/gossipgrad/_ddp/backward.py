@@ -18,8 +18,11 @@ class BackwardPasses:
     The callbacks run on a thread of autograd, while the program's own waits.
     """
 
-    def __init__(self, timer: StepTimer, on_end: Callable[[list[Wrapped]], None]) -> None:
+    def __init__(
+        self, timer: StepTimer, on_begin: Callable[[Wrapped], None], on_end: Callable[[list[Wrapped]], None]
+    ) -> None:
         self._timer = timer
+        self._on_begin = on_begin
         self._on_end = on_end
         self._accumulating = weakref.WeakSet[Wrapped]()
         self._collectives: dict[Wrapped, int] = {}  # of each model's group, when this pass reached it
@@ -29,10 +32,13 @@ class BackwardPasses:
     def forget_failed(self) -> None:
         """A pass that has raised, as for want of memory, runs no callbacks."""
         if not is_in_backward():
+            for model in self._collectives:
+                model.forget_failed()
             self._collectives, self._tasks = {}, set()
 
     def reach(self, model: Wrapped) -> None:
         if model not in self._collectives:
+            self._on_begin(model)
             self._collectives[model] = model.reductions()
             model.has_coded = False
             if model not in self._accumulating:
@@ -55,9 +61,11 @@ class BackwardPasses:
         after_backward(lambda: self._ended(begin))
 
     def _ended(self, computed: Moment) -> None:
+        outer = running_node()
+        for model in self._collectives if outer is None else ():
+            model.complete_gradients()
         if self._reduced():
             self._timer.add_wait(computed)
-        outer = running_node()
         if outer is not None:  # a reentrant checkpoint has run a backward pass of its own
             # Not on that node itself: earlier versions of torch ignore a hook that is added while it runs.
             self._handles += [node.register_prehook(self._await_task) for node, _ in outer.next_functions if node]

@@ -8,14 +8,12 @@ import dataclasses
 from typing import Any, Generic, TypeVar
 
 import torch
-import torch.distributed as dist
 
 from .._coded.mean import CodedMean
 from .._coded.noise import Noise
 from .._coded.shards import CodedScatter
 from .memory import Grant
-from .ranks import Ranks
-from .relay import Relay
+from .transport.network import Network
 from .tuner import DDP_BITS
 
 MAX_FEEDBACK_BITS = 4  # With more, the noise is too small to be worth the memory.
@@ -34,19 +32,13 @@ class Bucket(Generic[_Mean]):
 class Compressor(abc.ABC):
     """Every rank must make the same calls in the same order. `bits` may change between two backward passes."""
 
-    def __init__(self, ranks: Ranks, replicas: list[list[int]]) -> None:
-        self.ranks = ranks
+    def __init__(self, network: Network, replicas: list[list[int]]) -> None:
+        self.network = network
+        self.ranks = network.ranks
         self.replicas = replicas
         self.bits = DDP_BITS
-        self.relay: Relay | None = None
-        self.has_lost_relay = False
-        self.feedback = Grant(ranks.device, "feedback (none with GOSSIPGRAD_BITS=8)")
-        self._stream: Any = None
-        if ranks.device.type == "cuda":
-            self._stream = torch.cuda.Stream(ranks.device, priority=-1)  # type: ignore[no-untyped-call]
+        self.feedback = Grant(self.ranks.device, "feedback (none with GOSSIPGRAD_BITS=8)")
         self._serial = 0
-        self._sent_messages = 0
-        self._sent_bytes = 0
         self._measured: dict[Bucket[Any], None] = {}  # Those that have run since the last review, in that order.
 
     @abc.abstractmethod
@@ -55,10 +47,17 @@ class Compressor(abc.ABC):
 
     def take_traffic(self) -> tuple[int, int]:
         """Returns the messages and bytes that this machine has sent through torch since the last call."""
-        traffic = self._sent_messages, self._sent_bytes
-        self._sent_messages = 0
-        self._sent_bytes = 0
-        return traffic
+        traffic = self.network.traffic
+        taken = traffic.messages * len(self.replicas[0]), traffic.size * len(self.replicas[0])
+        traffic.messages = 0
+        traffic.size = 0
+        return taken
+
+    def _next_serial(self, bucket: Bucket[Any]) -> int:
+        if bucket.parameter_ids:
+            self._measured[bucket] = None
+        self._serial += 1
+        return self._serial
 
     def restart(self) -> None:
         """Returns to DDP's all-reduce. The random signs begin again, so a result does not depend on earlier models."""
@@ -74,9 +73,7 @@ class Compressor(abc.ABC):
         if not buckets:
             return 0.0
         own = [row for bucket in buckets for row in bucket.mean.take_squares()]
-        sums = torch.tensor(own, dtype=torch.float64, device=self.ranks.device)
-        dist.all_reduce(sums, group=self.ranks.group)
-        rows = sums.tolist()
+        rows = self.ranks.total(torch.tensor(own, dtype=torch.float64, device="cpu").flatten()).view(-1, 2).tolist()
         for parameter_id, row in zip((each for bucket in buckets for each in bucket.parameter_ids), rows):
             noise.record(parameter_id, *row)
         squares, noise_squares = map(sum, zip(*rows))

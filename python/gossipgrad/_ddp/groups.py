@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import datetime
 import os
 import uuid
 from typing import Any
@@ -11,11 +12,13 @@ import torch
 import torch.distributed as dist
 
 from . import torch_private
+from .layout import own_address
 from .memory import account_of
 from .ranks import Ranks
 from .setting import Unavailable
 
 _COMMUNICATOR_BYTES = 1 << 29  # An estimate, until it has been made.
+_CONNECT_TIMEOUT = datetime.timedelta(seconds=60)
 
 
 def order_launches() -> None:
@@ -43,17 +46,37 @@ def new_group(ranks: Ranks, members: list[list[int]], backend: str | None = None
     return torch_private.new_named_group(name, in_world, backend, ranks.timeout, device)
 
 
+def new_host_group(ranks: Ranks, members: list[list[int]]) -> Any:
+    """Makes a gloo group across the machines of an NCCL program, whose host names may not resolve.
+
+    Every rank must call this. All raise Unavailable, or none.
+    """
+    address = None if all(ranks.gather("GLOO_SOCKET_IFNAME" in os.environ)) else own_address(ranks)
+    own = next(each for each in members if ranks.rank in each)
+    name = ranks.gather(f"gossipgrad-{uuid.uuid4().hex}")[own[0]]
+    made = []
+
+    def connect() -> None:
+        try:
+            made.append(torch_private.new_gloo(name, own.index(ranks.rank), len(own), address, _CONNECT_TIMEOUT))
+        except (AttributeError, RuntimeError) as error:
+            raise Unavailable(f"gloo cannot connect the machines; set GLOO_SOCKET_IFNAME: {error}") from error
+
+    ranks.everywhere(connect)
+    return made[0]
+
+
 class Grid:
     """This rank's two groups: its *row* inside the machine, and its *column* of one rank on each machine."""
 
-    def __init__(self, ranks: Ranks, rows: list[list[int]], columns: list[list[int]] | None = None) -> None:
+    def __init__(self, ranks: Ranks, rows: list[list[int]], columns: list[list[int]]) -> None:
         """Every rank must call this. All raise Unavailable if a GPU has no room for the communicators."""
         self._device = ranks.device
         if ranks.has_nccl:
             torch.cuda.empty_cache()
             ranks.everywhere(lambda: self._check_room(communicator_bytes(ranks, rows)))
         self.row = new_group(ranks, rows)
-        self.column = new_group(ranks, columns or [list(column) for column in zip(*rows)])
+        self.column = new_group(ranks, columns)
         if ranks.has_nccl:
             self._connect(ranks)
 

@@ -12,6 +12,7 @@ from typing import Any
 
 import torch
 import torch.distributed as dist
+import torch.distributed.utils
 from torch.distributed.algorithms.join import Join
 from torch.nn.parallel import DistributedDataParallel
 from torch.optim.optimizer import register_optimizer_step_pre_hook
@@ -21,7 +22,7 @@ from .._base.imports import after_import
 from .._base.wrapping import wrap
 from .._coded import clipping
 from .._session import connection
-from . import groups, launchers, optimizers, ranks, resume, setting, torch_private
+from . import groups, launchers, optimizers, ranks, resume, setting, short_start, torch_private
 from .fsdp import layers
 from .fsdp.model import FsdpModel
 from .loads import Loads
@@ -47,6 +48,11 @@ def _why_unserved(optimizer: Any) -> str:
     return f"{reason}. For collectives of your own on gradients, call those of gossipgrad.distributed"
 
 
+def _stay(method: str, reason: str) -> None:
+    setting.refuse_plain_text(reason)
+    say(f"staying on {method}: {reason}")
+
+
 def _is_preparing() -> bool:
     """Returns whether a job's process has yet to join its peers. It leaves the link to one that may need the relay."""
     if dist.is_initialized() or os.environ.get("WORLD_SIZE") == "1":
@@ -63,6 +69,7 @@ class _Hooks:
         self._seen = weakref.WeakSet[Any]()  # wrappers and optimizers
         self._steps = weakref.WeakKeyDictionary[Any, int]()  # by optimizer
         self._unserved_steps = 0
+        self._is_constructing = False  # A DDP.
         self._has_unserved_model = False
         self._is_step_reported = False  # With a closure, a Training begins inside a step.
         self._loads = Loads()
@@ -91,13 +98,11 @@ class _Hooks:
             self._world = weakref.ref(dist.group.WORLD)
         self._seen.add(wrapper)
         if reason := torch_private.missing():
-            return say(f"staying on {kind.method}: {reason}")
+            return _stay(kind.method, reason)
         try:
             self._models[wrapper] = model = kind(wrapper, self._training.timer)
         except (AttributeError, IndexError, TypeError) as error:
-            return say(
-                f"staying on {kind.method}: this model or torch {torch.__version__} is not supported ({error!r})"
-            )
+            return _stay(kind.method, f"this model or torch {torch.__version__} is not supported ({error!r})")
         weakref.finalize(wrapper, model.release).atexit = False
         ranks.announce()
         self._training.prepare(model)
@@ -105,15 +110,27 @@ class _Hooks:
     def _model(self, wrapper: Any) -> Wrapped | None:
         model = self._models.get(wrapper) if self._is_active() else None
         if model and model.serial < 0 and torch.is_grad_enabled() and (obstacle := model.obstacle()):
-            say(f"staying on {'DDP' if isinstance(model, DdpModel) else 'FSDP'}: {obstacle}")
+            _stay("DDP" if isinstance(model, DdpModel) else "FSDP", obstacle)
             self._models.pop(wrapper).watch(None)
             self._has_unserved_model = True
             return None
         return model
 
     def construct(self, original: Any, ddp: Any, /, *args: Any, **kwargs: Any) -> None:
-        original(ddp, *args, **kwargs)
+        self._is_constructing = dist.is_initialized() and not connection.has_joined() and not torch_private.missing()
+        if self._is_constructing:
+            ranks.announce()
+        try:
+            original(ddp, *args, **kwargs)
+        finally:
+            self._is_constructing = False
         self._notice(ddp, DdpModel)
+
+    def broadcast_states(self, original: Any, /, *args: Any, **kwargs: Any) -> None:
+        if self._is_constructing:
+            short_start.broadcast_differing(original, *args, **kwargs)
+        else:
+            original(*args, **kwargs)
 
     def before_forward(self, wrapper: Any, *_: object) -> None:
         self._notice(wrapper, DdpModel)  # a copy of a DDP is not constructed
@@ -121,6 +138,7 @@ class _Hooks:
             self._training.before_forward(model)
 
     def register_comm_hook(self, original: Any, ddp: Any, state: object, hook: Any) -> None:
+        setting.refuse_plain_text("the program has a communication hook of its own")
         model = self._models.get(ddp)
         if isinstance(model, DdpModel) and model.is_hooked and not model.own_hook:
             model.own_hook = functools.partial(hook, state)
@@ -173,6 +191,7 @@ class _Hooks:
                 return
             self._unserved_steps += 1
             if self._unserved_steps == _UNSERVED_STEPS and (reason := _why_unserved(optimizer)):
+                setting.refuse_plain_text(reason)
                 say(f"leaving this training as it is: {reason}")
 
     def _look_for_fsdp(self, optimizer: Any) -> None:
@@ -229,6 +248,7 @@ def _load_state(original: Any, optimizer: Any, *args: Any, **kwargs: Any) -> Any
 
 def install() -> None:
     is_off = setting.mode() == "off"
+    setting.route()
     serves_trainers = setting.is_on(setting.RESUME_VARIABLE) or setting.is_job()
     if (is_off and not serves_trainers) or not dist.is_available():
         return
@@ -248,5 +268,8 @@ def install() -> None:
     wrap(DistributedDataParallel, "register_comm_hook", _hooks.register_comm_hook)
     wrap(Join, "__enter__", _hooks.enter_join)
     wrap(torch.optim.Optimizer, "load_state_dict", _load_state)
+    wrap(torch.optim.LBFGS, "__init__", optimizers.note_lbfgs)
+    if hasattr(torch.distributed.utils, "_sync_params_and_buffers"):
+        wrap(torch.distributed.utils, "_sync_params_and_buffers", _hooks.broadcast_states)
     clipping.correct_by(_hooks.norm_growth)
     register_optimizer_step_pre_hook(eager(_hooks.before_step))

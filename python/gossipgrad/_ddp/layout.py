@@ -18,7 +18,11 @@ from .setting import Unavailable, is_job
 _ESTABLISHED = "01"
 
 
-def _host() -> str:
+class OneMachine(Unavailable):
+    """No link lies between the ranks."""
+
+
+def host_id() -> str:
     """Equal for processes that share a loopback interface."""
     return Path("/proc/sys/kernel/random/boot_id").read_text().strip() + os.readlink("/proc/self/ns/net")
 
@@ -26,13 +30,13 @@ def _host() -> str:
 def find_replicas(ranks: Ranks, shard_group: list[int] | None, is_forced: bool) -> list[list[int]]:
     """The ranks of each. All are equally large, so that each sample counts alike. Raises Unavailable."""
     node = os.environ.get("GROUP_RANK") or os.environ.get("NODE_RANK", "")
-    found = ranks.everywhere(lambda: (_host() + os.readlink("/proc/self/ns/pid") + node, shard_group))
+    found = ranks.everywhere(lambda: (host_id() + os.readlink("/proc/self/ns/pid") + node, shard_group))
     by_machine = collections.defaultdict(list)
     for rank, (machine, _) in enumerate(found):
         by_machine[machine].append(rank)
     machines = list(by_machine.values())
     if len(machines) == 1 and (is_job() or not is_forced):
-        raise Unavailable("all ranks are on one machine")
+        raise OneMachine("all ranks are on one machine")
     width = math.gcd(*map(len, machines)) if len(machines) > 1 else 1
     replicas = [machine[first : first + width] for machine in machines for first in range(0, len(machine), width)]
     if shard_group is not None:
@@ -46,9 +50,9 @@ def find_replicas(ranks: Ranks, shard_group: list[int] | None, is_forced: bool) 
 
 def own_address(ranks: Ranks) -> str:
     """The one by which torch's own connections reach this machine. Raises Unavailable."""
-    if len(set(ranks.everywhere(_host))) == 1:
+    if len(set(ranks.everywhere(host_id))) == 1:
         return "127.0.0.1"
-    found = ranks.everywhere(lambda: (_host(), sorted(set(_connections()))))
+    found = ranks.everywhere(lambda: (host_id(), sorted(set(_connections()))))
     host = found[ranks.rank][0]
     own = {here for other, pairs in found if other == host for here, _ in pairs}
     seen = collections.Counter(there for other, pairs in found if other != host for _, there in pairs if there in own)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import itertools
+import math
 import sys
 import time
 import weakref
@@ -26,14 +27,17 @@ from .._coded.cost import codec_seconds
 from .._coded.tiles import Matrix, matrix_of
 from . import resume, torch_private
 from .compressor import Bucket, Compressor
+from .fsdp import late_terms
 from .layout import find_replicas
 from .ranks import Ranks, is_known
 from .reducer import Reducer
 from .timing import StepTimer
+from .transport.network import Collective, Network
+from .transport.pipeline import MAX_BATCH_BYTES
 from .tuner import DDP_BITS
 from .variants import Variant
 
-_MESSAGE_COPIES = 8  # Of a bucket's message, while it is coded, sent, received and shared.
+_MESSAGE_COPIES = 10  # Of a batch's rows: those of each hop are joined, sent, received and split.
 _UNSERVED_OPTIONS = (
     "_use_python_reducer",
     "_delay_all_reduce_params",
@@ -52,6 +56,7 @@ class Wrapped:
 
     method = "DDP"  # What runs without compression.
     sends_weights = False
+    round_trips = 1  # That a compressed step waits for.
     recodes_sums = True  # A gradient that accumulates over several reductions is coded in each.
     _serials = itertools.count()
 
@@ -74,8 +79,9 @@ class Wrapped:
         self.syncs_in_backward = any(isinstance(each, nn.SyncBatchNorm) for each in module.modules())
         self.has_coded = False  # In its latest backward pass.
         self.exact: set[int] = set()  # The indices of the parameters that travel without noise.
+        self.bucket_count = 1
         self._timer = timer
-        self._max_bucket_values = self.value_count  # On this rank.
+        self._max_bucket_values = self.value_count  # Of one replica.
         self._reducer: Reducer | None = None
         self._buckets: dict[int, tuple[object, Bucket[Any]]] = {}  # Each with what it was made for.
         self._on_backward: Callable[[Wrapped], None] | None = None
@@ -105,7 +111,7 @@ class Wrapped:
         return find_replicas(self.ranks, self.shard_group, is_forced)
 
     def new_compressor(self, replicas: list[list[int]]) -> Compressor:
-        return Reducer(self.ranks, replicas, self.shard_group is not None)
+        return Reducer(Network(self.ranks, replicas), replicas, self.shard_group is not None)
 
     def codec_seconds(self, machines: list[list[int]]) -> float:
         """Returns a first forecast of what the codec adds to a step."""
@@ -117,7 +123,20 @@ class Wrapped:
 
     def scratch_bytes(self, bits: int, machines: list[list[int]]) -> float:
         """Returns a bound on the buffers that a step at this width needs on the device."""
-        return _MESSAGE_COPIES * self._max_bucket_values * (bits + 1) / 8
+        value_bytes = (bits + 1) / 8
+        bucket = self._max_bucket_values * value_bytes
+        batch = min(MAX_BATCH_BYTES + bucket / len(machines[0]), self.value_count * value_bytes / len(machines[0]))
+        return _MESSAGE_COPIES * batch + 2 * bucket
+
+    def complete_gradients(self) -> None:
+        """Waits for the terms that have not reached `.grad` yet."""
+
+    def forget_failed(self) -> None:
+        """Runs outside a backward pass."""
+
+    def may_begin_in_pass(self) -> bool:
+        """Returns whether all ranks are at the start of a backward pass that averages, and may switch there."""
+        return False
 
     def detach(self) -> None:
         """Frees what compression holds on the device. Every rank must call this between the same two passes."""
@@ -164,6 +183,9 @@ class Wrapped:
     def is_attached(self) -> bool:
         return self._reducer is not None
 
+    def before_forward(self) -> None:
+        """Runs before each forward pass with gradients."""
+
     def begin_step(self) -> None:
         """Runs in the first backward pass after one that has averaged the gradients."""
 
@@ -188,7 +210,7 @@ class Wrapped:
         self._buckets = {}
         return None
 
-    def _start(self, reducer: Reducer, index: int, parameters: list[Tensor], values: Tensor) -> None:
+    def _bucket(self, reducer: Reducer, index: int, parameters: list[Tensor], values: Tensor) -> Bucket[Any]:
         made_for = reducer.bits, [id(each) for each in parameters]
         if index not in self._buckets or self._buckets[index][0] != made_for:
             matrices = self._matrices(parameters)
@@ -198,7 +220,7 @@ class Wrapped:
                 )
             self._buckets[index] = made_for, reducer.new_bucket(parameters, matrices)
         self.has_coded = True
-        reducer.start(self._buckets[index][1], values)
+        return self._buckets[index][1]
 
     def _matrices(self, parameters: list[Tensor]) -> list[Matrix]:
         exact = {id(self.parameters[index]) for index in self.exact}
@@ -222,6 +244,8 @@ class DdpModel(Wrapped):
         self.own_hook: Callable[[Any], Any] | None = None
         self._accumulators = [torch.autograd.graph.get_gradient_edge(each).node for each in parameters]
         self._handles: list[Any] = []
+        self._will_average = False
+        self.bucket_count = math.ceil(sum(min(each.nbytes / max(ddp.bucket_bytes_cap, 1), 1) for each in parameters))
 
     def obstacle(self) -> str:
         if (ddp := self._ddp()) is None:
@@ -245,6 +269,13 @@ class DdpModel(Wrapped):
     def release(self) -> None:
         super().release()
         self._accumulators = []
+
+    def before_forward(self) -> None:
+        self._will_average = self._ddp().require_backward_grad_sync
+
+    def may_begin_in_pass(self) -> bool:
+        ddp = self._ddp()
+        return self._will_average and not (self.syncs_in_backward or ddp.static_graph or ddp._join_config.enable)
 
     def begin_step(self) -> None:
         self._uncleared = {id(each) for each in self.parameters if each.grad is not None}
@@ -272,10 +303,11 @@ class DdpModel(Wrapped):
             return self.own_hook(bucket)
         gradients, group, ddp = bucket.buffer(), self.ranks.group, self._ddp()
         if reducer := self._active_reducer():
-            self._start(reducer, bucket.index(), bucket.parameters(), gradients)
+            state = self._bucket(reducer, bucket.index(), bucket.parameters(), gradients)
+            wait = reducer.start(state, gradients, len(gradients) / self.value_count)
             if bucket.is_last():  # DDP reads no result before that.
                 with self._timer.waiting():
-                    reducer.finish()
+                    wait()
             done: torch.futures.Future[Tensor] = torch.futures.Future()
             done.set_result(gradients)
             return done
@@ -287,7 +319,34 @@ class DdpModel(Wrapped):
         return work.get_future().then(lambda reduced: reduced.value()[0])
 
 
-class HsdpModel(Wrapped):
+class ShardedModel(Wrapped):
+    """A model under fully_shard(), which would wait for each layer's gradients before it continues."""
+
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        self._late = late_terms.LateTerms()
+        self._flush: Callable[[], None] = lambda: None
+
+    def _allow_late_terms(self, network: Network, collective: Collective) -> None:
+        """Every rank must call this between the same two backward passes."""
+        self._late.is_allowed = not any(self.ranks.gather(late_terms.is_read_early(self.parameters)))
+        self._flush = lambda: network.pipeline(collective).flush()
+
+    def scratch_bytes(self, bits: int, machines: list[list[int]]) -> float:
+        float_bytes = torch.float32.itemsize
+        held = min(late_terms.WINDOW_BYTES, float_bytes * self.value_count / len(machines[0]))
+        decoded = 2 * float_bytes * self._max_bucket_values / len(machines[0])
+        return held + decoded + super().scratch_bytes(bits, machines)
+
+    def complete_gradients(self) -> None:
+        self._flush()
+        self._late.complete()
+
+    def forget_failed(self) -> None:
+        self._late.discard()
+
+
+class HsdpModel(ShardedModel):
     """Replaces the all-reduce that FSDP2 calls between the replicas, with each layer as a bucket."""
 
     def __init__(self, root: nn.Module, timer: StepTimer) -> None:
@@ -306,7 +365,7 @@ class HsdpModel(Wrapped):
             for index, layer in enumerate(layers):
                 layer.set_custom_all_reduce(functools.partial(self._all_reduce, index))
                 for group in layer._get_fsdp_state()._fsdp_param_groups:
-                    values = sum(each.padded_sharded_param_size.numel() for each in group.fsdp_params)
+                    values = mesh.size(1) * sum(each.padded_sharded_param_size.numel() for each in group.fsdp_params)
                     self._max_bucket_values = max(self._max_bucket_values, values)
                     take = type(group)._take_unsharded_grads_to_reduce
                     group._take_unsharded_grads_to_reduce = functools.partial(self._take_gradients, take, group)
@@ -314,6 +373,10 @@ class HsdpModel(Wrapped):
 
     def obstacle(self) -> str:
         return self._obstacle or super().obstacle()
+
+    def attach(self, reducer: Any, exact: set[int]) -> None:
+        super().attach(reducer, exact)
+        self._allow_late_terms(reducer.network, Collective.ALL_REDUCE)
 
     def _take_gradients(self, take: Any, group: Any) -> Any:
         """FSDP's hook gets only a flat buffer, which lacks the parameters that the pass has not used."""
@@ -327,14 +390,14 @@ class HsdpModel(Wrapped):
     def _all_reduce(self, index: int, tensor: Tensor, group: Any, op: Any, async_op: bool = False) -> Any:
         self._in_backward()
         reducer = self._active_reducer() if op in (dist.ReduceOp.AVG, dist.ReduceOp.SUM) else None
-        is_exposed = self._on_backward and (reducer.blocks_host if reducer else tensor.is_cpu)
+        is_exposed = self._on_backward and (reducer.network.blocks_host if reducer else tensor.is_cpu)
         work = None
         with self._timer.waiting() if is_exposed else contextlib.nullcontext():
             if reducer:
-                self._start(reducer, index, [each.sharded_param for each in self._reducing], tensor)
-                reducer.finish()
-                if op == dist.ReduceOp.SUM:
-                    tensor.mul_(group.size())
+                bucket = self._bucket(reducer, index, [each.sharded_param for each in self._reducing], tensor)
+                mean = reducer.start_shard(bucket, tensor, len(tensor) * len(reducer.replicas[0]) / self.value_count)
+                factor = group.size() if op == dist.ReduceOp.SUM else 1
+                self._late.add(self._reducing, tensor.zero_(), mean, factor, bucket.mean.total_bytes)
             else:
                 work = dist.all_reduce(tensor, op, group, async_op)
         self._reducing = []

@@ -15,6 +15,19 @@ from .tuner import DDP_BITS
 UNCORRECTED_BITS = 4  # These raise a norm by about 2%, which needs no correction.
 
 
+_lbfgs = weakref.WeakSet[Any]()
+
+
+def note_lbfgs(original: Any, optimizer: Any, /, *args: Any, **kwargs: Any) -> None:
+    """Stands for LBFGS's constructor, since already its first gradient must be exact."""
+    original(optimizer, *args, **kwargs)
+    _lbfgs.add(optimizer)
+
+
+def has_lbfgs() -> bool:
+    return bool(_lbfgs)
+
+
 def trained(optimizer: Any) -> list[Tensor]:
     return [each for group in optimizer.param_groups for each in group["params"] if each.requires_grad]
 

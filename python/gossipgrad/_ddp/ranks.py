@@ -7,7 +7,9 @@ All ranks must make each call of Ranks, at the same place in their order of coll
 from __future__ import annotations
 
 import datetime
+import functools
 import json
+import time
 from collections.abc import Callable, Mapping
 from typing import Any
 
@@ -22,6 +24,10 @@ from .setting import Unavailable
 _BUCKET_VALUES = 1 << 22
 _MAX_DIRECT = 8  # ranks; gloo adds about 500 bytes to each message
 _TAG = 0x67677261  # apart from the program's own
+_HEAD_BYTES = 256  # A gathered text up to this length takes only one collective.
+_LENGTH_BYTES = 8
+_ANNOUNCE_SECONDS = 3
+_POLL_SECONDS = 0.05
 
 
 def is_known(group: Any) -> bool:
@@ -39,6 +45,15 @@ def absent() -> list[int]:
     store = torch_private.default_store()
     keys = [f"gossipgrad/ddp/{rank}" for rank in range(dist.get_world_size())]
     return [] if store.check(keys) else [rank for rank, key in enumerate(keys) if not store.check([key])]
+
+
+def are_all_present() -> bool:
+    """Returns whether absent() is empty. All ranks that take part get the same answer, also before any collective."""
+    deadline = time.monotonic() + _ANNOUNCE_SECONDS
+    while (others := absent()) and time.monotonic() < deadline:
+        time.sleep(_POLL_SECONDS)
+    verdict: bytes = torch_private.default_store().compare_set("gossipgrad/ddp/all", "", "no" if others else "yes")
+    return verdict == b"yes"
 
 
 class Ranks:
@@ -82,9 +97,21 @@ class Ranks:
     def gather(self, value: Any) -> list[Any]:
         """As JSON: torch's own gather of objects would unpickle what other machines send."""
         text = json.dumps(value).encode()
-        longest = int(self.rows(torch.tensor([len(text)], device="cpu")).max())
-        table = self.rows(torch.frombuffer(bytearray(text.ljust(longest)), dtype=torch.uint8))
-        return [json.loads(bytes(row)) for row in table.tolist()]
+        heads = self._texts(len(text).to_bytes(_LENGTH_BYTES, "little") + text[:_HEAD_BYTES].ljust(_HEAD_BYTES))
+        longest = max(int.from_bytes(head[:_LENGTH_BYTES], "little") for head in heads)
+        tails = self._texts(text.ljust(longest)[_HEAD_BYTES:]) if longest > _HEAD_BYTES else [b""] * self.size
+        return [json.loads(head[_LENGTH_BYTES:] + tail) for head, tail in zip(heads, tails)]
+
+    def _texts(self, own: bytes) -> list[bytes]:
+        return [bytes(row) for row in self.rows(torch.frombuffer(bytearray(own), dtype=torch.uint8)).tolist()]
+
+    def total(self, own: Tensor) -> Tensor:
+        """Returns the sum of all ranks' vectors on the host, with the same bits on each."""
+        if self.device.type == "cpu":
+            return functools.reduce(torch.add, self.rows(own).unbind())
+        own = own.to(self.device, copy=True)
+        dist.all_reduce(own, group=self.group)
+        return own.cpu()
 
     def everywhere(self, action: Callable[[], Any]) -> list[Any]:
         """Gathers the results. If the action fails on any rank, all raise Unavailable."""

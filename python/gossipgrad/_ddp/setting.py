@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import os
+import re
 import sys
 
 import torch.distributed as dist
@@ -13,10 +14,12 @@ from .._coded.tiles import WIDTHS
 
 VARIABLE = "GOSSIPGRAD_DDP"
 COPY_VARIABLE = "GOSSIPGRAD_WEIGHT_COPY"
+ROUTE_VARIABLE = "GOSSIPGRAD_ROUTE"
 RESUME_VARIABLE = "GOSSIPGRAD_RESUME"
 INDEPENDENT_VARIABLE = "GOSSIPGRAD_INDEPENDENT"
 WORLD_VARIABLE = "GOSSIPGRAD_WORLD"
 _MODES = {"auto": ("", "auto", "1", "true", "on"), "compress": ("compress",), "off": ("off", "0", "false")}
+ROUTES = ("auto", "torch", "workers", "tls")  # If the ranks differ, the last of these wins.
 last_said: list[str] = []
 
 
@@ -61,10 +64,29 @@ def copy_place() -> str:
     return place
 
 
-def wants_relay() -> bool:
-    """Returns whether the workers are to carry the coded gradients."""
+def route() -> str:
+    """Returns the route of coded messages. For a user who configures the workers, `auto` means `workers`."""
+    given = os.environ.get(ROUTE_VARIABLE, "")
+    name = given.strip().lower() or "auto"
+    if name not in ROUTES:
+        raise LaunchError(f"{ROUTE_VARIABLE} must be auto, torch, workers or tls, not {given!r}")
+    if name == "tls" and mode() == "off":
+        raise LaunchError(f"{ROUTE_VARIABLE}=tls needs compression, since torch has no TLS: unset {VARIABLE}=off")
     settings = ("GOSSIPGRAD_SET", "GOSSIPGRAD_JOB", "GOSSIPGRAD_WORKER_FLAGS")
-    return is_job() or any(os.environ.get(name, "").strip() for name in settings)
+    has_workers = is_job() or any(os.environ.get(each, "").strip() for each in settings)
+    return "workers" if name == "auto" and has_workers else name
+
+
+def refuse_plain_text(reason: str) -> None:
+    """Raises LaunchError if the user demands TLS. Call it where gradients or weights would be left to torch."""
+    if route() == "tls":
+        raise LaunchError(f"{ROUTE_VARIABLE}=tls, but the training would travel without TLS: {reason}")
+
+
+def site_label() -> str:
+    """Returns the name that the user has given this machine's site, or an empty text."""
+    flag = re.search(r"--topology[= ]+(?:\S*[,'\"])?site=([^\s,'\"]+)", os.environ.get("GOSSIPGRAD_WORKER_FLAGS", ""))
+    return os.environ.get("GOSSIPGRAD_SITE", "").strip() or (flag[1] if flag else "")
 
 
 def is_job() -> bool:

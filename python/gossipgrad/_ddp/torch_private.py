@@ -100,6 +100,18 @@ def timeout_of(group: Any, device: torch.device) -> datetime.timedelta:
     return dist.constants.default_pg_timeout
 
 
+def new_gloo(name: str, rank: int, size: int, address: str | None, timeout: datetime.timedelta) -> Any:
+    """Makes a gloo backend that listens at that address. Raises AttributeError or RuntimeError."""
+    gloo = _torch.distributed.ProcessGroupGloo
+    store = _torch.distributed.PrefixStore(name, default_store())
+    if address is None:
+        return gloo(store, rank, size, timeout)
+    options = gloo._Options()
+    options._devices = [gloo.create_device(hostname=address)]
+    options._timeout = timeout
+    return gloo(store, rank, size, options)
+
+
 def new_named_group(
     name: str, members: list[int], backend: str, timeout: datetime.timedelta, device: torch.device | None
 ) -> Any:

@@ -46,6 +46,7 @@ class Tuner:
         self.step_seconds = 0.0
         self.wait_seconds = 0.0
         self.has_decided = False
+        self.delay_seconds = 0.0  # The part of a compressed step's wait that is the link's delay.
         self.awaited_bits: int | None = None  # The last choice would have been these, if they were ready.
         self._gradient_bits = gradient_bits
         self._codec_seconds = codec_seconds
@@ -122,13 +123,13 @@ class Tuner:
             return self.step_seconds
         if bits in self._measured:
             return self._measured[bits]
-        codec = self._codec_seconds
+        fixed = self._codec_seconds + self.delay_seconds  # Fewer bits shorten neither.
         link = self.wait_seconds
         if self.bits != DDP_BITS:
-            codec = min(codec, self.wait_seconds)
-            link -= codec
+            fixed = min(fixed, self.wait_seconds)
+            link -= fixed
         link *= self._wire_bits(bits) / self._wire_bits(self.bits)
-        return self.step_seconds - self.wait_seconds + link + (0 if bits == DDP_BITS else codec)
+        return self.step_seconds - self.wait_seconds + link + (self.delay_seconds if bits == DDP_BITS else fixed)
 
     def _wire_bits(self, bits: int) -> float:
         if bits == DDP_BITS:

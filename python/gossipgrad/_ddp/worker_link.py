@@ -9,6 +9,7 @@ import queue
 import socket
 import threading
 import time
+from typing import Any
 
 import torch
 import torch.distributed as dist
@@ -75,6 +76,13 @@ class WorkerLink:
         if answer.keys["op"] == "alone":
             raise Unavailable(answer.keys["reason"])
         return answer
+
+    def listen(self, timeout_seconds: float) -> Any:
+        """Opens the worker's relay, and returns its answer. Raises Unavailable."""
+        self._greet()
+        if not (self._hello or {}).get("lanes"):
+            raise Unavailable("gg-worker is older than the Python package: upgrade it")
+        return self.request({"op": "listen", "deadline": timeout_seconds}).keys
 
     def report(self, keys: Request) -> None:
         """Sends a request whose answer does not matter. It neither waits nor fails."""

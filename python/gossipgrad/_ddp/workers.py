@@ -19,12 +19,14 @@ from .._protocol.messages import Request
 from .compressor import Compressor
 from .layout import own_address
 from .ranks import Ranks
-from .reducer import Reducer
-from .setting import Unavailable, is_job, say
+from .setting import ROUTE_VARIABLE, Unavailable, is_job, say
+from .transport.network import Network
+from .transport.relay import Endpoint
 from .worker_link import WorkerLink, is_machines_first, job_socket, send_without_link
 
 _MAX_STARTS = 4
 _GRACE_SECONDS = 3
+_LONG_LINK_SECONDS = 0.005  # From this round trip on, the workers' transport is faster than torch's.
 
 
 class Workers:
@@ -34,6 +36,7 @@ class Workers:
         self._daemons = Daemons(in_background=True)
         self._link: WorkerLink | None = None
         self._starts = 0
+        self._network: Network | None = None  # The one that was connected last.
         self._start_request: Request | None = None
         self._warnings: set[str] = set()
         self._unsent_warnings: list[str] = []
@@ -49,7 +52,8 @@ class Workers:
 
     @property
     def has_lost_worker(self) -> bool:
-        return self._link is not None and self._link.has_ended
+        relay = self._network.relay if self._network else None
+        return bool(self._link and self._link.has_ended) or bool(relay and relay.failure)
 
     def join_job(self, device: torch.device, timeout: timedelta) -> None:
         if self._link:
@@ -105,28 +109,55 @@ class Workers:
         if self._link:
             self._link.report(keys)
 
-    def connect(self, reducer: Compressor, relays: bool, is_retry: bool) -> None:
-        """Starts the daemons if need be. Every rank must call this. If they fail, training continues."""
+    def connect(self, reducer: Compressor, route: str, is_retry: bool) -> None:
+        """Starts the daemons if need be. Every rank must call this. Only the route `tls` raises if they fail."""
         self._starts = self._starts + 1 if is_retry else 1
-        reducer.relay = None
         self.stop_daemons(is_clean=False)
-        if self._starts > _MAX_STARTS:
+        self._network = reducer.network
+        if self._starts > _MAX_STARTS and route != "tls":
             return
+        is_asked = route in ("workers", "tls")
+        round_trip = reducer.network.round_trip_seconds
+        relays = is_asked or (route == "auto" and round_trip >= _LONG_LINK_SECONDS)
         try:
             if not is_job():
                 self._start_daemons(reducer, relays)
-            if relays and isinstance(reducer, Reducer):
-                has_link = reducer.ranks.gather(self.has_link)
-                if not all(has_link[replica[0]] for replica in reducer.replicas):
-                    raise Unavailable("an earlier process of this command has taken the link to gg-worker")
-                reducer.open_relay(self._link)
+            if relays:
+                self._open_relay(reducer, demands_tls=route == "tls")
         except Unavailable as error:
             self.stop_daemons(is_clean=False)
-            say(f"{'sending through torch, without TLS' if relays else 'running without the live page'}: {error}")
-            return
+            if route == "tls":
+                raise LaunchError(f"{ROUTE_VARIABLE}=tls, but the workers cannot relay: {error}") from None
+            return self._fall_back(str(error)) if relays else say(f"running without the live page: {error}")
+        if relays and not is_asked:
+            say(f"sending through the workers, since a round trip takes {1000 * round_trip:.0f} ms")
         if self._daemons.has_coordinator:
             top = shlex.join(["ggctl", *self._daemons.cluster.client_flags(), "top"])
             say(f"watch it at http://{self._daemons.page}, or: {top}")
+
+    def _fall_back(self, reason: str) -> None:
+        text = f"sending through torch, without TLS: {reason}"
+        say(text)
+        if self._link and is_job():
+            self._link.warn(text)
+
+    def _open_relay(self, reducer: Compressor, demands_tls: bool) -> None:
+        """Every rank must call this. All raise Unavailable, or none."""
+        ranks = reducer.ranks
+        machines = reducer.replicas
+        if sorted(reducer.network.columns) != [list(column) for column in zip(*machines)]:
+            raise Unavailable("FSDP's groups do not have the same ranks on every machine")
+        timeout_seconds = ranks.timeout.total_seconds()
+        answers = ranks.everywhere(lambda: self._link and self._link.listen(timeout_seconds))
+        workers = [answers[machine[0]] for machine in machines]
+        if not all(workers):
+            raise Unavailable("an earlier process of this command has taken the link to gg-worker")
+        if demands_tls and not all(worker["encrypted"] for worker in workers):
+            raise Unavailable("they run without TLS, or over RDMA")
+        own = reducer.network.machine
+        worker_ranks = [worker["rank"] for worker in workers]
+        endpoint = Endpoint(workers[own]["address"], worker_ranks, machines[own].index(ranks.rank), timeout_seconds)
+        reducer.network.open_relay(endpoint, None if demands_tls else self._fall_back)
 
     def _start_daemons(self, reducer: Compressor, relays: bool) -> None:
         """Gives the first rank of each replica a worker. Every rank must call this. Raises Unavailable."""
@@ -173,6 +204,8 @@ class Workers:
 
     def stop_daemons(self, is_clean: bool) -> None:
         """Needs no other rank."""
+        if self._network:
+            self._network.close_relay()
         if is_job():
             return
         if self._link:

@@ -35,7 +35,7 @@ class Plan(TypedDict, total=False):
 class Request(Plan, total=False):
     """From the script: a request, or the reply to a call."""
 
-    op: RequestOp | Literal["describe", "start", "saved", "map", "relay", "state", "refused"]
+    op: RequestOp | Literal["describe", "start", "saved", "listen", "state", "refused"]
     warnings: list[str]
     # open
     version: int
@@ -68,6 +68,7 @@ class Request(Plan, total=False):
     waited: float
     parameters: int
     bits: int
+    site: str
     step: int  # also in `saved`
     # start
     loaded: bool
@@ -102,6 +103,7 @@ class Hello(TypedDict, total=False):
     identical_replicas: bool
     traits: bool
     reports: bool
+    lanes: bool
     # Only in what a restarted script gets from its predecessor.
     restarted: str
     final_broadcasts: int

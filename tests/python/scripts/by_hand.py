@@ -29,6 +29,7 @@ from unchanged import Run, is_common
 import gossipgrad
 import gossipgrad.distributed as ours
 from gossipgrad._ddp.by_hand import link
+from gossipgrad._ddp.transport import pipeline
 
 SUM, AVG = dist.ReduceOp.SUM, dist.ReduceOp.AVG
 MATRIX, FLAT = (128, 300), (70_004,)
@@ -225,7 +226,7 @@ def some_of_the_ranks():
 def a_failure_reaches_every_kind_of_wait():
     group = dist.new_group()
     assert is_coded(group)
-    with mock.patch.object(dist, "all_to_all_single", side_effect=RuntimeError("peer is gone")):
+    with mock.patch.object(pipeline.RowOrder, "outgoing", side_effect=RuntimeError("peer is gone")):
         _, work = start(ours, False, randn(MATRIX), group=group)
         for wait in work.wait, work.get_future().wait, lambda: torch.futures.wait_all([work.get_future()]):
             with pytest.raises(RuntimeError, match="peer is gone"):

@@ -70,9 +70,11 @@ class Run(unchanged.Run):
 
     def weight_bytes(self, action):
         """Returns what this rank sends to the other machine's copy."""
-        with mock.patch.object(dist, "all_gather", wraps=dist.all_gather) as gather:
+        from gossipgrad._ddp.fsdp.copied_layer import CopiedLayer
+
+        with mock.patch.object(CopiedLayer, "apply", autospec=True, side_effect=CopiedLayer.apply) as apply:
             action()
-        return sum(call.args[1].nbytes for call in gather.call_args_list if call.kwargs.get("async_op"))
+        return sum(call.args[2][0].nbytes for call in apply.call_args_list)
 
 
 @case
@@ -93,6 +95,7 @@ def sgd_with_a_divisor():
     run = Run()
     run.optimizer = torch.optim.SGD(run.model.parameters(), 0.02, 0.8)
     run.model[2].set_gradient_divide_factor(1)
+    run.model.set_force_sum_reduction_for_comms(True)  # FSDP then divides after the collective.
     run.model[2].set_force_sum_reduction_for_comms(True)
     return run.train()
 
@@ -330,6 +333,16 @@ def skips_an_overflow_on_all_ranks():
     run.backward(torch.inf if dist.get_rank() == 3 else 1)
     assert not run.weight.grad.to_local().isfinite().all()
     return run.train(steps=6)
+
+
+@case
+def a_hook_sees_the_whole_gradient():
+    run = Run().train(steps=4)
+    seen = []
+    run.weight.register_post_accumulate_grad_hook(lambda weight: seen.append(weight.grad.to_local().clone()))
+    run.train(steps=1)
+    assert seen[0].equal(run.weight.grad.to_local())
+    return run
 
 
 @case

@@ -20,9 +20,9 @@ from ..groups import order_launches
 from ..layout import find_replicas
 from ..models import eager
 from ..ranks import Ranks, is_known
-from ..setting import VARIABLE, Unavailable, fixed_bits, mode, say
+from ..setting import VARIABLE, Unavailable, fixed_bits, mode, refuse_plain_text, say
 from .link import FAST_GBITS, measure_gbits
-from .sums import CodedSums, variants_for
+from .sums import CodedSums, plain_mode, variants_for
 from .work import WorkQueue
 
 _DTYPES = (torch.float32, torch.bfloat16, torch.float16)
@@ -88,7 +88,7 @@ class _Router:
     @contextlib.contextmanager
     def _deciding(self) -> Iterator[None]:
         try:
-            with torch.inference_mode(False), torch.no_grad(), torch.autocast(self._ranks.device.type, enabled=False):
+            with plain_mode(self._ranks.device):
                 yield
         except Unavailable as error:
             self._say(f"staying on torch's collectives: {error}")
@@ -131,8 +131,8 @@ class _Router:
             averages = call.op == dist.ReduceOp.AVG
             # The program may give a tensor other storage while the call is in flight.
             tensors = call.output.data, call.gradients.data
-            action = functools.partial(self._sums.run, *tensors, call.scatters, averages)
-            work = self._queue.submit(action, *tensors)
+            begin = functools.partial(self._sums.begin, *tensors, call.scatters, averages)
+            work = self._queue.submit_overlapping(begin, *tensors)
             if call.async_op:
                 return work
             work.wait()
@@ -167,6 +167,7 @@ def _report(obstacle: str, rank: int) -> None:
 
 def _route(call: Call) -> Any:
     """Returns what torch's function would."""
+    refuse_plain_text("the collectives of gossipgrad.distributed travel through torch")
     group: Any = dist.group.WORLD if call.group is None else call.group
     if reason := torch_private.missing():
         _report(f"all calls: {reason}", 0)

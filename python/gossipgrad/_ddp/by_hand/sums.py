@@ -6,23 +6,30 @@ There is no feedback, because nothing says which gradient a tensor is: programs 
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import math
-from collections.abc import Sequence
+import threading
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 import torch
 from torch import Tensor
 
+from ..._base.streams import borrowed
 from ..._coded.reference import store
+from ..._coded.shards import ScatteredSum
 from ..._coded.tiles import Matrix
 from .. import variants
 from ..compressor import Bucket
 from ..fsdp.collectives import ShardCollectives
+from ..groups import new_group
 from ..memory import account_of
 from ..optimizers import UNCORRECTED_BITS
 from ..ranks import Ranks
 from ..reducer import Reducer
+from ..transport.network import Collective
+from ..transport.pipeline import Call
 
 _MIN_VALUES = 1 << 14  # With fewer, the codec's launches cost about what it saves.
 _MIN_FLAT_VALUES = 1 << 16  # A shorter vector is too small to risk the noise.
@@ -35,7 +42,7 @@ _OPTIMIZER_GROWTH = 1.5  # Adam's first step may be yet to come, and takes so ma
 
 
 def variants_for(device: torch.device, fixed_bits: int | None) -> set[variants.Variant]:
-    return {variants.Variant(device, torch.float32, fixed_bits or bits) for bits in (UNCORRECTED_BITS, _FLAT_BITS)}
+    return {variants.Variant(device, torch.float32, bits) for bits in (fixed_bits or UNCORRECTED_BITS, _FLAT_BITS)}
 
 
 def _is_flat(shape: Sequence[int]) -> bool:
@@ -56,23 +63,53 @@ def _matrices(shape: Sequence[int]) -> list[Matrix]:
 
 
 class _AllReduce(Reducer):
-    def run(self, bucket: Bucket[Any], values: Tensor, averages: bool) -> Tensor:
-        self.start(bucket, values)
-        self.finish()
-        self._measured.clear()  # No review follows.
-        return values if averages else values.mul_(self.ranks.size)
+    def begin(self, bucket: Bucket[Any], values: Tensor, averages: bool) -> Callable[[], Tensor]:
+        wait = self.start(bucket, values, 1)
+
+        def result() -> Tensor:
+            wait()
+            return values if averages else values.mul_(self.ranks.size)
+
+        return result
 
 
 class _ReduceScatter(ShardCollectives):
-    def run(self, bucket: Bucket[Any], values: Tensor, averages: bool) -> Tensor:
+    def __init__(self, ranks: Ranks, machines: list[list[int]]) -> None:
+        super().__init__(ranks, machines, list(range(ranks.size)))
+        # Under gloo, the pipeline's thread sums inside the machine, while the program may begin an all-reduce.
+        self._summing = self.network.grid.row if ranks.has_nccl else new_group(ranks, machines)
+
+    def begin(self, bucket: Bucket[Any], values: Tensor, averages: bool) -> Callable[[], Tensor]:
         shard = values.new_empty(len(values) // self.ranks.size)
-        self.reduce_scatter(bucket, shard, values, 1 / self.ranks.size if averages else 1)
-        self._measured.clear()  # No review follows.
-        return shard
+        state = bucket.mean
+        total = ScatteredSum(state, self._next_serial(bucket), values.dtype)
+
+        def encode() -> Tensor:
+            rows = self.sum_in_machine(borrowed(values), 1 / self.ranks.size if averages else 1, self._summing)
+            shard.copy_(rows[self.place.machine])
+            return total.encode(rows)
+
+        def result() -> Tensor:
+            pipeline.wait(batch)
+            return shard
+
+        pipeline = self.network.pipeline(Collective.REDUCE_SCATTER)
+        batch = pipeline.start(
+            Call(
+                encode, total.stages(), lambda rows: shard.add_(total.decode(rows)), state.widths, state.total_bytes, 1
+            )
+        )
+        return result
+
+
+@contextlib.contextmanager
+def plain_mode(device: torch.device) -> Iterator[None]:
+    with torch.inference_mode(False), torch.no_grad(), torch.autocast(device.type, enabled=False):
+        yield
 
 
 class CodedSums:
-    """Has process groups of its own. Every rank must make the same calls in the same order, one at a time."""
+    """Has process groups of its own. Every rank must begin the same calls in the same order."""
 
     def __init__(self, ranks: Ranks, machines: list[list[int]], fixed_bits: int | None) -> None:
         """Raises Unavailable on all ranks if one cannot run the codec."""
@@ -83,11 +120,12 @@ class CodedSums:
         if ranks.device.type == "cuda":
             account.expected_bytes = _OPTIMIZER_GROWTH * torch.cuda.memory_allocated(ranks.device)
         try:
-            self._reduce_scatter = _ReduceScatter(ranks, machines, list(range(ranks.size)))
+            self._reduce_scatter = _ReduceScatter(ranks, machines)
             self.max_values = min(ranks.gather(account.essential_room())) / _SCRATCH_BYTES  # Of one call.
         finally:
             account.expected_bytes = 0
-        self._all_reduce = _AllReduce(ranks, machines, is_sharded=False, grid=self._reduce_scatter.grid)
+        self._all_reduce = _AllReduce(self._reduce_scatter.network, machines, is_sharded=False)
+        self._lock = threading.Lock()  # A future's callback may begin a call.
         self._bucket = functools.lru_cache(_CACHED_SHAPES)(self._new_bucket)
 
     def describe(self) -> str:
@@ -105,15 +143,21 @@ class CodedSums:
         collective.bits = self._flat_bits if _is_flat(shape) else self._bits
         return collective.new_bucket([], _matrices(shape))
 
-    def run(self, output: Tensor, gradients: Tensor, scatters: bool, averages: bool) -> None:
-        """Sets the output on the current stream. Raises what torch's collectives raise."""
+    def begin(self, output: Tensor, gradients: Tensor, scatters: bool, averages: bool) -> Callable[[], None]:
+        """Returns a function that sets the output on the current stream, and raises what torch's collectives raise."""
         collective = self._reduce_scatter if scatters else self._all_reduce
-        with torch.inference_mode(False), torch.no_grad(), torch.autocast(output.device.type, enabled=False):
+        with self._lock, plain_mode(output.device):
             # In float16, a mean could underflow, and the decoder would hide that a sum overflows.
             values = torch.empty(gradients.shape, dtype=torch.float32, device=output.device).copy_(gradients)
-            result = collective.run(self._bucket(collective, output.shape), values.view(-1), averages)
-        with torch.inference_mode():  # The output may have been made in that mode.
-            if averages:
-                store(output, result.view(output.shape))
-            else:
-                output.copy_(result.view(output.shape))
+            result = collective.begin(self._bucket(collective, output.shape), values.view(-1), averages)
+
+        def end() -> None:
+            with plain_mode(output.device):
+                found = result().view(output.shape)
+            with torch.inference_mode():  # The output may have been made in that mode.
+                if averages:
+                    store(output, found)
+                else:
+                    output.copy_(found)
+
+        return end

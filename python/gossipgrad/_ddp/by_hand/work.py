@@ -19,6 +19,11 @@ import torch.distributed as dist
 from torch import Tensor
 
 
+def _addresses(tensor: Tensor) -> range:
+    last = sum((size - 1) * stride for size, stride in zip(tensor.shape, tensor.stride()))
+    return range(tensor.data_ptr(), tensor.data_ptr() + (last + 1) * tensor.itemsize)
+
+
 class Work(dist.Work):
     """One collective. On a GPU, waiting for it or for its future makes the current stream wait."""
 
@@ -49,6 +54,11 @@ class Work(dist.Work):
         if self._device_event is not None:
             torch.cuda.current_stream(self._output.device).wait_event(self._device_event)
         return True
+
+    def wait_if_it_writes(self, tensor: Tensor) -> None:
+        ours, theirs = _addresses(self._output), _addresses(tensor)
+        if ours.start < theirs.stop and theirs.start < ours.stop:
+            self._has_run.wait()
 
     def synchronize(self) -> None:
         self.wait()
@@ -81,13 +91,27 @@ class WorkQueue:
         self._executor = ThreadPoolExecutor(1, "gossipgrad-collectives") if blocks_host else None
         self._thread: threading.Thread | None = None  # The one that runs the actions.
         self._error: Exception | None = None
+        self._unfinished: set[Work] = set()
         self._stream: Any = None
         if device.type == "cuda":
             self._stream = torch.cuda.Stream(device, priority=-1)  # type: ignore[no-untyped-call]
 
+    def submit_overlapping(self, begin: Callable[[], Callable[[], None]], output: Tensor, source: Tensor) -> Work:
+        """Submits the action that `begin` returns. On a CPU it begins at once, beside the calls that are under way.
+
+        On a GPU, their copies would take memory, and NCCL would run them in turn anyway.
+        """
+        if not output.is_cpu or self._error:
+            return self.submit(lambda: begin()(), output, source)
+        if threading.current_thread() is not self._thread:
+            for work in list(self._unfinished):
+                work.wait_if_it_writes(source)
+        return self.submit(begin(), output)
+
     def submit(self, action: Callable[[], object], output: Tensor, *inputs: Tensor) -> Work:
         """Runs the action after the earlier ones, and after what the current stream has queued so far."""
         work = Work(output)
+        self._unfinished.add(work)
         ready = None
         if self._stream is not None:
             ready = torch.cuda.current_stream(self._device).record_event()
@@ -113,3 +137,4 @@ class WorkQueue:
             except Exception as error:  # The program gets it when it waits.
                 self._error = error
             work.complete(self._error)
+            self._unfinished.discard(work)

@@ -16,6 +16,7 @@ from torch import Tensor
 _BLOCK_BYTES = 8192  # Each block has a hash of its own.
 _CHUNK_BLOCKS = 8192  # This bounds the temporaries.
 CHUNK_BYTES = _CHUNK_BLOCKS * _BLOCK_BYTES
+_DIGEST_BYTES = 1 << 22  # A digest has no grant of memory, and so takes smaller chunks.
 
 
 def upload(values: Tensor, device: torch.device) -> Tensor:
@@ -29,6 +30,23 @@ def upload(values: Tensor, device: torch.device) -> Tensor:
 def _factors(device: torch.device) -> Tensor:
     generator = torch.Generator("cpu").manual_seed(0)
     return (2 * torch.randint(-(2**62), 2**62, (_BLOCK_BYTES // 4,), generator=generator, device="cpu") + 1).to(device)
+
+
+def _hash_blocks(blocks: Tensor) -> Tensor:
+    """Sums 32-bit words with random 64-bit factors, which misses a change with a chance of at most 2^-32."""
+    chunks = torch.split(blocks.view(torch.int32), _CHUNK_BLOCKS)
+    sums = [(chunk * _factors(blocks.device)).sum(1) for chunk in chunks]
+    return sums[0] if len(sums) == 1 else torch.cat(sums)
+
+
+def digest(tensor: Tensor) -> Tensor:
+    """Returns one hash of all its bytes."""
+    while True:
+        chunks = torch.split(tensor.contiguous().view(-1).view(torch.uint8), _DIGEST_BYTES)
+        padded = (torch.cat([each, each.new_zeros(-len(each) % _BLOCK_BYTES)]) for each in chunks)
+        tensor = torch.cat([_hash_blocks(each.view(-1, _BLOCK_BYTES)) for each in padded])
+        if len(tensor) == 1:
+            return tensor[0]
 
 
 class ChangeWatch:
@@ -49,10 +67,7 @@ class ChangeWatch:
         return torch.cat([piece for pair in pairs for piece in pair]).view(-1, self._block_values)
 
     def _hash(self, blocks: Tensor) -> Tensor:
-        """Sums 32-bit words with random 64-bit factors, which misses a change with a chance of at most 2^-32."""
-        chunks = torch.split(blocks.view(torch.int32), _CHUNK_BLOCKS)
-        sums = [(chunk * _factors(blocks.device)).sum(1) for chunk in chunks]
-        return upload(sums[0] if len(sums) == 1 else torch.cat(sums), self._device)
+        return upload(_hash_blocks(blocks), self._device)
 
     def hashes(self) -> Tensor:
         return self._hash(self._blocks())

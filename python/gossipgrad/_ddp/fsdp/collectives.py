@@ -7,23 +7,24 @@ The ranks that share out a tensor form a grid with a row for each machine. A ran
 
 from __future__ import annotations
 
-import contextlib
 import functools
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import torch
 import torch.distributed as dist
 from torch import Tensor
 
+from ..._base.streams import SideStream
 from ..._coded.mean import Place
-from ..._coded.shards import CodedDifference, CodedScatter
+from ..._coded.schedule import shard_schedule
+from ..._coded.shards import CodedDifference, CodedScatter, ScatteredSum
 from ..._coded.tiles import Matrix
 from ..compressor import MAX_FEEDBACK_BITS, Bucket, Compressor
-from ..groups import Grid
 from ..ranks import Ranks
 from ..setting import Unavailable
-from ..transport import all_gather, all_to_all
+from ..transport.network import Collective, Network, all_gather
+from ..transport.pipeline import Pending
 
 _CACHED_DIFFERENCES = 512  # Each choice of a layer's tensors for one width has its own tables.
 
@@ -46,25 +47,26 @@ class ShardCollectives(Compressor):
         grids = [_grid(group, machines) for group in sorted(set(map(tuple, ranks.gather(shard_group))))]
         if len(set(map(len, grids))) > 1:
             raise Unavailable("FSDP's groups span unequally many machines")
-        super().__init__(ranks, machines)
+        rows = [row for each in grids for row in each]
+        columns = [list(column) for each in grids for column in zip(*each)]
+        super().__init__(Network(ranks, rows, columns), machines)
         grid = _grid(shard_group, machines)
-        machine = next(index for index, row in enumerate(grid) if ranks.rank in row)
-        self.place = Place(machine, len(grid), grid[machine].index(ranks.rank), len(grid[machine]))
+        machine = self.network.machine
+        self.place = Place(machine, len(grid), grid[machine].index(ranks.rank), len(grid[0]), self.network.topology)
         new_difference = functools.partial(CodedDifference, place=self.place, device=ranks.device)
         self.difference = functools.lru_cache(_CACHED_DIFFERENCES)(new_difference)
         by_column = [shard_group.index(rank) for column in zip(*grid) for rank in column]
         self._by_column = torch.tensor(by_column, device=ranks.device)
         self._by_rank = self._by_column.argsort()
-        rows = [row for each in grids for row in each]
-        columns = [list(column) for each in grids for column in zip(*each)]
-        self.grid = Grid(ranks, rows, columns)
-        self._row = self.grid.row
-        self._column = self.grid.column
+        self._row = self.network.grid.row
+        self._schedule = shard_schedule(self.place.topology, machine)
+        # FSDP gathers on several streams, but the copy of the weights must belong to one.
+        self.on_own_stream = SideStream(ranks.device).in_order
         self._has_feedback = False
 
     def plan_feedback(self, values: int) -> None:
         """All ranks decide alike, since those that hold the same shard must add the same noise."""
-        sent_values = values * (self.place.machines - 1) / self.ranks.size
+        sent_values = values * max(len(self._schedule.relayed) - 1, 1) / self.ranks.size
         fits = self.feedback.request(2 * sent_values * (self.bits <= MAX_FEEDBACK_BITS))
         self._has_feedback = all(self.ranks.gather(fits))
         if not self._has_feedback:
@@ -74,25 +76,39 @@ class ShardCollectives(Compressor):
         mean = CodedScatter(shards, self.bits, self.place, self.ranks.device)
         return Bucket([id(each) for each in parameters], mean)
 
-    def reduce_scatter(self, bucket: Bucket[CodedScatter], output: Tensor, gradients: Tensor, factor: float) -> None:
-        """Sets the output to `factor` times the sum of this rank's shard. It overwrites the gradients."""
-        self._serial += 1
-        self._measured[bucket] = None
-        bucket.mean.set_feedback(self._has_feedback)
-        rows = gradients.view(-1, len(output)).index_select(0, self._by_column)
-        if self._row is not None:
-            dist.all_to_all_single(gradients, rows.view(-1), group=self._row)
+    def sum_in_machine(self, gradients: Tensor, factor: float, group: Any) -> Tensor:
+        """Returns `factor` times this machine's sum of each shard of the column. It overwrites the gradients."""
+        rows = gradients.view(len(self._by_column), -1).index_select(0, self._by_column)
+        if group is not None:
+            dist.all_to_all_single(gradients, rows.view(-1), group=group)
             rows = rows[: self.place.machines]
             torch.sum(gradients.view(-1, *rows.shape), 0, out=rows)
-        messages = bucket.mean.encode(self._serial, rows.mul_(factor))
-        bucket.mean.decode(self._serial, all_to_all(messages, self._column), rows, output)
-        self._count(bucket.mean.message_bytes)
+        return rows.mul_(factor)
 
-    def broadcast(self, message: Tensor) -> tuple[Tensor, Any]:
-        """Begins to send bytes to the column. Returns a row from each machine, and the work to wait for."""
-        received = message.new_empty((self.place.machines, len(message)))
-        self._count(len(message))
-        return received, dist.all_gather(list(received), message, group=self._column, async_op=True)
+    def reduce_scatter(
+        self, bucket: Bucket[CodedScatter], output: Tensor, gradients: Tensor, factor: float, step_share: float
+    ) -> tuple[Callable[[], Tensor], int]:
+        """Sets the output to this machine's term of `factor` times the sum of this rank's shard.
+
+        Returns a function that waits for the rest of that, and the bytes that it holds. It overwrites the gradients.
+        """
+        state = bucket.mean
+        state.set_feedback(self._has_feedback)
+        rows = self.sum_in_machine(gradients, factor, self._row)
+        output.copy_(rows[self.place.machine])
+        total = ScatteredSum(state, self._next_serial(bucket), rows.dtype)
+        pipeline = self.network.pipeline(Collective.REDUCE_SCATTER)
+        pending = Pending(pipeline, total.encode(rows), total.stages(), state.widths, state.total_bytes, step_share)
+        held_bytes = state.total_bytes + output.nbytes * (total.measures + self._schedule.has_sites)
+        return lambda: total.decode(pending.take()), held_bytes
+
+    def broadcast(self, message: Tensor, step_share: float) -> Pending:
+        """Begins to send bytes to the column. The result has a row from each machine."""
+        hops = len(self._schedule.from_owners)
+        stages = [lambda rows: rows] * (hops - 1)
+        pipeline = self.network.pipeline(Collective.ALL_GATHER)
+        size = len(message) * self.place.machines
+        return Pending(pipeline, message[None], stages, [len(message)] * hops, size, step_share)
 
     def assemble(self, column: Tensor, output: Tensor) -> None:
         """Fills FSDP's output from the columns of this machine's ranks. Nothing crosses the link."""
@@ -103,22 +119,5 @@ class ShardCollectives(Compressor):
         """Returns the sum over the shard group on the host, with the same bits on all its ranks."""
         if self._row is not None:
             dist.all_reduce(figures, group=self._row)
-        rows = Ranks(self._column, self.ranks.device).rows(figures.flatten()).double()
+        rows = self.broadcast(figures.flatten().view(torch.uint8), 1).take().cpu().view(figures.dtype).double()
         return functools.reduce(torch.add, rows.unbind()).view(figures.shape)
-
-    @contextlib.contextmanager
-    def on_own_stream(self) -> Iterator[None]:
-        """FSDP gathers on several streams, but the copy and its messages must belong to one."""
-        if self._stream is None:
-            yield
-            return
-        caller = torch.cuda.current_stream(self.ranks.device)
-        self._stream.wait_stream(caller)
-        with torch.cuda.stream(self._stream):
-            yield
-        caller.wait_stream(self._stream)
-
-    def _count(self, message_bytes: int) -> None:
-        messages = (self.place.machines - 1) * len(self.replicas[0])
-        self._sent_messages += messages
-        self._sent_bytes += messages * message_bytes

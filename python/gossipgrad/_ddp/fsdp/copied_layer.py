@@ -132,7 +132,7 @@ class CopiedLayer:
     def _difference(self, section: Section) -> CodedDifference:
         return self._collectives.difference(tuple(tensor.matrix for tensor in section.tensors), section.bits)
 
-    def _byte_count(self, section: Section) -> int:
+    def byte_count(self, section: Section) -> int:
         if section.bits == DDP_BITS:
             return sum(tensor.value_count * tensor.dtype.itemsize for tensor in section.tensors)
         return self._difference(section).message_bytes
@@ -153,7 +153,7 @@ class CopiedLayer:
     def apply(self, sections: list[Section], received: Tensor) -> Tensor:
         """Takes each machine's message, and returns the new rows()."""
         pieces = self._pieces(self.rows())
-        for section, part in zip(sections, torch.split(received, [self._byte_count(each) for each in sections], 1)):
+        for section, part in zip(sections, torch.split(received, [self.byte_count(each) for each in sections], 1)):
             values = part.contiguous()
             if section.bits != DDP_BITS:
                 copies = _joined(pieces, section.tensors)

@@ -11,7 +11,7 @@ import torch
 from torch import Tensor
 
 from ..memory import Grant, account_of
-from ..setting import COPY_VARIABLE, copy_place, say
+from ..setting import COPY_VARIABLE, copy_place, refuse_plain_text, say
 from ..torch_private import is_in_backward
 from .changes import CHUNK_BYTES
 from .collectives import ShardCollectives
@@ -99,6 +99,7 @@ class Gathering:
         verdicts = zip(*ranks.gather([layer.is_plain for layer in self.layers]))
         plain = [layer for layer, verdict in zip(self.layers, verdicts) if all(verdict)]
         if others := len(self.layers) - len(plain):
+            refuse_plain_text("some layers are quantized, or padded in their columns")
             say(f"the weights of {others} layers travel as under FSDP: they are quantized, or padded in their columns")
         size = collectives.place.machines * sum(layer.shard_bytes for layer in plain)
         megabytes = math.ceil(size / 1e6)
@@ -108,6 +109,7 @@ class Gathering:
             self._grant.take(0)
             self._scratch.take(0)
             lack = f"rank {homes.index(None)} has no room for {megabytes:,} MB of the copy of the weights"
+            refuse_plain_text("FSDP's weights have no copy")
             return say(f"compressing only gradients: {f'{COPY_VARIABLE}=off' if 'off' in places else lack}")
         self._home = home
         self.copy_bytes = size

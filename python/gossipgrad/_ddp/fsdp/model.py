@@ -14,10 +14,11 @@ from torch import Tensor
 
 from ..._coded.tiles import WIDTHS
 from ..layout import find_replicas
-from ..models import Wrapped, eager
+from ..models import ShardedModel, eager
 from ..setting import copy_place
 from ..timing import StepTimer
 from ..torch_private import is_in_backward
+from ..transport.network import Collective
 from ..tuner import DDP_BITS
 from ..variants import Variant
 from . import layers
@@ -37,12 +38,13 @@ def _stepped_ids(optimizer: Any) -> set[int]:
     return {id(each) for group in optimizer.param_groups for each in group["params"]}
 
 
-class FsdpModel(Wrapped):
+class FsdpModel(ShardedModel):
     """Codes FSDP's reduce-scatters, and lets a Gathering serve its all-gathers."""
 
     method = "FSDP"
     sends_weights = True
     recodes_sums = False
+    round_trips = 2
 
     def __init__(self, root: Any, timer: StepTimer) -> None:
         modules = layers.modules_by_group(root)
@@ -91,7 +93,7 @@ class FsdpModel(Wrapped):
 
     def scratch_bytes(self, bits: int, machines: list[list[int]]) -> float:
         reordered = self._max_bucket_values * max(dtype.itemsize for dtype in self.dtypes)
-        return reordered + super().scratch_bytes(bits, machines) / len(machines[0])
+        return reordered + super().scratch_bytes(bits, machines)
 
     def detach(self) -> None:
         self._collectives = None
@@ -117,6 +119,7 @@ class FsdpModel(Wrapped):
             layout = tuple(shard_matrix(record) for layer in gathering.layers for record in layer.group.fsdp_params)
             self._has_equal_layouts = len(set(self.ranks.gather(hash(layout)))) == 1
         gathering.attach(reducer)
+        self._allow_late_terms(reducer.network, Collective.REDUCE_SCATTER)
         self._collectives = reducer
 
     def _copies(self) -> list[CopiedLayer]:
@@ -182,5 +185,7 @@ class FsdpModel(Wrapped):
             divisor = 1 if op == dist.ReduceOp.SUM else layer.group.gradient_divide_factor
         self.has_coded = True
         with torch.autocast(output.device.type, enabled=False):
-            collectives.reduce_scatter(layer.bucket, output, gradients, 1 / divisor)
+            share = len(output) * self.ranks.size / max(self.value_count, 1)
+            rest, size = collectives.reduce_scatter(layer.bucket, output, gradients, 1 / divisor, share)
+            self._late.add(records, output, rest, 1, size)
         return True

@@ -10,11 +10,11 @@ from __future__ import annotations
 import collections
 import dataclasses
 from collections.abc import Sequence
-from typing import Any
 
 import torch
 from torch import Tensor
 
+from ..transport.pipeline import Pending
 from .changes import take_changes, upload
 from .collectives import ShardCollectives
 from .copied_layer import CopiedLayer, Section, sections_of
@@ -30,8 +30,8 @@ class _Message:
 
     layer: CopiedLayer
     sections: list[Section]
-    received: Any = None  # A row from each machine, once the message is under way.
-    work: Any = None
+    size: int  # In bytes, of all machines together.
+    pending: Pending | None = None
 
 
 class WeightCopy:
@@ -40,6 +40,7 @@ class WeightCopy:
     def __init__(self, collectives: ShardCollectives) -> None:
         self._collectives = collectives
         self._queue = collections.deque[_Message]()
+        self._refresh_bytes = 0
         self.has_found_stale = False  # On any rank, as of the last refresh.
         self._checks: list[tuple[Tensor, Tensor]] = []  # Hashes at a layer's use, and at its refresh.
 
@@ -73,7 +74,10 @@ class WeightCopy:
         fewest = max(self._collectives.bits, MIN_BITS)
         for layer in layers:
             if widths := {each: bits for each in layer.tensors if (bits := each.choose_bits(fewest, next(figures)))}:
-                self._queue.append(_Message(layer, sections_of(widths)))
+                sections = sections_of(widths)
+                size = self._collectives.place.machines * sum(map(layer.byte_count, sections))
+                self._queue.append(_Message(layer, sections, size))
+        self._refresh_bytes = sum(message.size for message in self._queue)
 
     def column(self, layer: CopiedLayer) -> Tensor:
         """Returns each machine's shard of the layer, in the form of FSDP's input."""
@@ -91,14 +95,15 @@ class WeightCopy:
     def _send_ahead(self) -> None:
         room = WINDOW_BYTES
         for message in self._queue:
-            if message.work is None:
-                message.received, message.work = self._collectives.broadcast(message.layer.encode(message.sections))
-            room -= message.received.numel()
+            if message.pending is None:
+                share = 1 if message is self._queue[-1] else message.size / self._refresh_bytes
+                message.pending = self._collectives.broadcast(message.layer.encode(message.sections), share)
+            room -= message.size
             if room <= 0:
                 return
 
     def _receive_next(self) -> Tensor:
         self._send_ahead()
         message = self._queue.popleft()
-        message.work.wait()
-        return message.layer.apply(message.sections, message.received)
+        assert message.pending
+        return message.layer.apply(message.sections, message.pending.take())
