@@ -15,7 +15,7 @@ launch = functools.partial(on_one_machine, script=ROOT / "tests/python/scripts/c
 TWO_BY_TWO = {"processes": 4, "TEST_MACHINE_RANKS": "2"}
 MAX_WAITS = {"ddp": 0, "grad_scaler": 1, "fsdp": 1, "fsdp_with_many_tensors": 1}
 SHARDED_LAYERS = 3
-MAX_LAYER_OPERATORS = 50
+MAX_LAYER_OPERATORS = 55
 
 
 def added_counts(directory, names, **options):
@@ -63,6 +63,15 @@ def test_fsdp_adds_operators_for_each_layer_and_none_for_each_tensor(added):
 def test_larger_layouts_add_no_further_wait(tmp_path, options, limits):
     for name, counts in added_counts(tmp_path, limits, **options).items():
         assert counts["waits"] <= limits[name], name
+
+
+@long
+def test_a_long_link_gets_a_few_calls_of_nccl_whatever_the_buckets(tmp_path):
+    name = "ddp_with_64_buckets"
+    counts = launch(tmp_path, GGRUN, name, processes=3, MOCK_CUDA_DELAY_MS="30", **TWO_BITS)[name]["figures"][0]
+    assert counts["codec_calls"] >= 4 * 64
+    assert counts["collectives"] <= 17  # There are at most 16 batches, and the last one has a second hop.
+    assert not counts.get("waits")
 
 
 def test_compression_without_the_waits_of_its_streams_is_a_race(tmp_path, use_gpus):

@@ -11,6 +11,13 @@ import torch
 from torch import Tensor
 
 
+def upload(values: Tensor, device: torch.device) -> Tensor:
+    """Returns the values on the device, without a wait of the host."""
+    if values.device.type == device.type:
+        return values
+    return values.pin_memory().to(device, non_blocking=True)
+
+
 def borrowed(tensor: Tensor) -> Tensor:
     """Returns a tensor of another stream, whose memory is then not reused before the current stream is done with it."""
     if tensor.is_cuda:

@@ -9,6 +9,8 @@ from typing import NamedTuple
 import torch
 from torch import Tensor
 
+from .._base.streams import upload
+
 WIDTHS = (8, 4, 2, 1)  # The bits that a coded value can have.
 BLOCK = 256
 MAX_SIDE = 256
@@ -130,7 +132,7 @@ class Table:
                 entries.append([*tile[:5], index, message_offset, self.feedback_values])
                 message_offset += tile.byte_count(bits)
                 self.feedback_values += 0 if tile.is_exact else tile.rows * tile.columns
-        self.entries = torch.tensor(entries, dtype=torch.int64, device=device)
+        self.entries = upload(torch.tensor(entries, dtype=torch.int64, device="cpu"), device)
 
     def new_messages(self) -> Tensor:
         return self.entries.new_zeros((self.part_count, self.message_bytes), dtype=torch.uint8)

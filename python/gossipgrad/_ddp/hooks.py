@@ -262,6 +262,7 @@ def install() -> None:
         return
     setting.fixed_bits()  # An invalid value ends the program at its start.
     setting.copy_place()
+    setting.site_label()
     groups.order_launches()
     wrap(DistributedDataParallel, "__init__", _hooks.construct)
     wrap(DistributedDataParallel, "forward", _forward)

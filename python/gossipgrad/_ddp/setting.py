@@ -86,7 +86,10 @@ def refuse_plain_text(reason: str) -> None:
 def site_label() -> str:
     """Returns the name that the user has given this machine's site, or an empty text."""
     flag = re.search(r"--topology[= ]+(?:\S*[,'\"])?site=([^\s,'\"]+)", os.environ.get("GOSSIPGRAD_WORKER_FLAGS", ""))
-    return os.environ.get("GOSSIPGRAD_SITE", "").strip() or (flag[1] if flag else "")
+    name = os.environ.get("GOSSIPGRAD_SITE", "").strip() or (flag[1] if flag else "")
+    if name and not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]*", name):
+        raise LaunchError(f"GOSSIPGRAD_SITE must be one word of letters, digits, '.', '_' and '-', not {name!r}")
+    return name
 
 
 def is_job() -> bool:

@@ -26,6 +26,7 @@ from .worker_link import WorkerLink, is_machines_first, job_socket, send_without
 
 _MAX_STARTS = 4
 _GRACE_SECONDS = 3
+_RELAY_GRACE_SECONDS = 120  # The worker ends once the others have its last messages.
 _LONG_LINK_SECONDS = 0.005  # From this round trip on, the workers' transport is faster than torch's.
 
 
@@ -204,6 +205,7 @@ class Workers:
 
     def stop_daemons(self, is_clean: bool) -> None:
         """Needs no other rank."""
+        relays = self._network is not None and self._network.relay is not None and not self.has_lost_worker
         if self._network:
             self._network.close_relay()
         if is_job():
@@ -212,7 +214,7 @@ class Workers:
             self._link.report({"op": "finish"})
             self._link.end_reports(0)
             self._link = None
-        self._daemons.stop(_GRACE_SECONDS * is_clean)
+        self._daemons.stop((_RELAY_GRACE_SECONDS if relays else _GRACE_SECONDS) * is_clean)
         self._daemons = Daemons(in_background=True)
 
     def close(self, is_clean: bool) -> None:

@@ -96,6 +96,10 @@ def ddp_without_stream_waits():
         return Run(network()).train(steps=4)
 
 
+def ddp_with_64_buckets():
+    return Run(network(depth=32, width=40), bucket_cap_mb=0.001, busy_seconds=0.2).train()
+
+
 def grad_scaler():
     return Run(network(), scales=True).train()
 

@@ -4,6 +4,7 @@
 | Variable | Meaning |
 | --- | --- |
 | TEST_MACHINE_RANKS | So many ranks pose as one machine |
+| TEST_SITES | A letter for each rank, which names its site |
 | TEST_FIRST_GPU | The ranks take the GPUs from this one on, and say so with `device_id=` |
 """
 
@@ -18,13 +19,15 @@ DEVICE = os.environ.get("TEST_DEVICE", "cpu")
 ON_GPU = DEVICE == "cuda"
 mock_cuda = sys.modules.get("mock_cuda")
 _COUNTERS = "waits", "stalls", "operators", "kernels", "codec_calls", "download_bytes", "upload_bytes"
-_COUNTERS += ("registered_bytes",)
+_COUNTERS += ("registered_bytes", "collectives")
 
 
 def init_process_group(**options):
     """Selects this rank's GPU, if the test has any, and joins the launcher's group."""
     if size := os.environ.get("TEST_MACHINE_RANKS"):
         os.environ["GROUP_RANK"] = str(int(os.environ["RANK"]) // int(size))
+    if sites := os.environ.get("TEST_SITES"):
+        os.environ["GOSSIPGRAD_SITE"] = sites[int(os.environ["RANK"])]
     if ON_GPU:
         torch.cuda.set_device(int(os.environ["LOCAL_RANK"]) + int(os.environ.get("TEST_FIRST_GPU", 0)))
     if "TEST_FIRST_GPU" in os.environ:

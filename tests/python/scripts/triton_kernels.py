@@ -109,13 +109,12 @@ def check_edges():
 
 def check_shards():
     """FSDP's tables have an empty part, and tiles that begin inside the buffer."""
-    shards.kernels_for = lambda _: gpu
+    shards.kernels_for = mean.kernels_for = lambda _: gpu
     matrix = tiles.Matrix(32, 33)
     rows = torch.randn(2, 2, 32 * 33, generator=torch.Generator().manual_seed(0))
     settings = [(8, mean.Place(machine, 2), torch.device("cpu")) for machine in (0, 1)]
-    scatters = [shards.CodedScatter([matrix], *each) for each in settings]
-    total = torch.empty_like(rows[0, 0])
-    scatters[1].decode(1, torch.stack([scatters[i].encode(1, rows[i])[1] for i in (0, 1)]), rows[1].clone(), total)
+    sums = [shards.ScatteredSum(shards.CodedScatter([matrix], *each), 1, torch.float32) for each in settings]
+    total = rows[1, 1] + sums[1].decode(torch.stack([sums[i].encode(rows[i])[1] for i in (0, 1)]))
     differences = [shards.CodedDifference([matrix], *each) for each in settings]
     copy = rows[1].clone()
     differences[0].apply(1, torch.stack([differences[i].encode(1, rows[0, i], copy[i]) for i in (0, 1)]), copy)

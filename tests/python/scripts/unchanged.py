@@ -18,6 +18,7 @@ import sys
 import time
 import zlib
 from pathlib import Path
+from unittest import mock
 
 import devices
 import torch
@@ -590,6 +591,21 @@ def clips():
     return run.train(
         lambda: [run.backward(), nn.utils.clip_grad_norm_(run.model.parameters(), 1), run.optimizer.step()], 12
     )
+
+
+def differs_in_one_bit():
+    """Its figure is the number of values that DDP's constructor has broadcast."""
+    model = nn.Sequential(*(nn.Linear(128, 128, bias=False) for _ in range(3)))
+    model[1].weight.data.view(torch.int32)[-1, -1] ^= dist.get_rank() == 1
+    with mock.patch.object(dist, "_broadcast_coalesced", wraps=dist._broadcast_coalesced) as broadcast:
+        run = Run(model)
+    assert is_common(model.parameters())
+    run.figure = lambda: sum(each.numel() for each in broadcast.call_args.args[1])
+    return run
+
+
+def one_step():
+    return Run().train(steps=1)
 
 
 def after_a_local_training_and_group():

@@ -13,17 +13,12 @@ from typing import Any
 import torch
 from torch import Tensor
 
+from ..._base.streams import upload
+
 _BLOCK_BYTES = 8192  # Each block has a hash of its own.
 _CHUNK_BLOCKS = 8192  # This bounds the temporaries.
 CHUNK_BYTES = _CHUNK_BLOCKS * _BLOCK_BYTES
 _DIGEST_BYTES = 1 << 22  # A digest has no grant of memory, and so takes smaller chunks.
-
-
-def upload(values: Tensor, device: torch.device) -> Tensor:
-    """Returns the values on the device, without a wait of the host."""
-    if values.device.type == device.type:
-        return values
-    return values.pin_memory().to(device, non_blocking=True)
 
 
 @functools.cache

@@ -11,10 +11,11 @@ from typing import Any, NamedTuple
 import torch
 from torch import Tensor
 
+from ..._base.streams import upload
 from ..._coded.shards import MISSED_SHARES, CodedDifference
 from ..._coded.tiles import WIDTHS, Matrix, matrix_of
 from ..tuner import DDP_BITS
-from .changes import ChangeWatch, upload
+from .changes import ChangeWatch
 from .collectives import ShardCollectives
 
 MAX_ERROR = 0.005  # Of a tensor's norm.

@@ -14,8 +14,9 @@ from collections.abc import Sequence
 import torch
 from torch import Tensor
 
+from ..._base.streams import upload
 from ..transport.pipeline import Pending
-from .changes import take_changes, upload
+from .changes import take_changes
 from .collectives import ShardCollectives
 from .copied_layer import CopiedLayer, Section, sections_of
 
