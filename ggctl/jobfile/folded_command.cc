@@ -14,7 +14,8 @@ namespace {
 
 bool IsKnownProgram(absl::string_view word) {
   constexpr absl::string_view kPrograms[] = {"sh",       "bash",  "python",     "python3",
-                                             "torchrun", "ggrun", "accelerate", "deepspeed"};
+                                             "torchrun", "ggrun", "accelerate", "deepspeed",
+                                             "uv",       "make"};
   return std::ranges::count(kPrograms, word.substr(word.rfind('/') + 1)) > 0;
 }
 

@@ -70,14 +70,34 @@ class LastSave(ClusterTest):
         self.team.add_worker("box2")
         self.assertEqual(self.resumed(), "['20', '20']")
 
-    def test_a_program_outlives_the_shell_that_has_started_it(self):
+    def test_a_save_that_fails_in_its_temporary_file_is_not_restored(self):
+        self.submit_after_a_whole_save("save(20, ['model.tmp']); raise OSError")
+        self.assertEqual(self.resumed(), "['10', '10']")
+
+    def test_a_growing_list_of_metrics_is_no_save(self):
+        text = """
+            save(10**999); save(1, ['metrics.json']); train(60)
+            save(12, ['metrics.json']); train(60); print('logged'); train(1000)
+            """
+        self.submit(text)
+        self.team.await_log("run", "logged")
+        names = [each["name"] for each in self.team.status("run")["checkpoints"]]
+        self.assertEqual(names, ["checkpoint-000001-view-1"])
+
+    def test_the_only_writer_needs_no_upload_from_a_machine_that_leaves(self):
+        self.team.add_worker("box1")
+        self.submit_after_a_whole_save("save(20); sys.exit(143)", "--workers=2", checkpoint__restarts=0)
+        wait_for(lambda: any(each["workers"] == 1 for each in self.team.status("run")["checkpoints"]), "one part")
+        self.assertEqual(self.pull(), ["20", "20"])
+
+    def test_a_program_outlives_its_shell_and_keeps_its_pipe(self):
         text = """
             load()
-            signal.signal(signal.SIGTERM, lambda *_: (time.sleep(2), save(20), sys.exit()))
+            signal.signal(signal.SIGTERM, lambda *_: (time.sleep(2), print("saves"), save(20), sys.exit()))
             print("trains")
             time.sleep(100)
             """
-        self.submit(text, command=("sh", "-c", f"{sys.executable} run.py; true"))
+        self.submit(text, command=("sh", "-c", f"{sys.executable} run.py | tee log"))
         self.team.await_log("run", "trains")
         self.team.add_worker("box1")
         self.team.process_of["box0"].terminate()

@@ -142,8 +142,10 @@ void CheckpointKeeper::Look() {
 }
 
 uint32_t CheckpointKeeper::BitsOf(const FileTree& saved, bool has_ended, bool is_complete) {
-  const SaveForm form = forms_.Classify(whole_, saved, is_settled_);
-  const bool is_changed = owes_upload_ || (form != SaveForm::kNone && !saved.empty());
+  const bool may_shrink = is_settled_ || (has_ended && end_ == ProgramEnd::kTerminated);
+  const SaveForm form =
+      HasOnlyLogged(whole_, saved) ? SaveForm::kNone : forms_.Classify(whole_, saved, may_shrink);
+  const bool is_changed = form != SaveForm::kNone && !saved.empty();
   const bool is_unfinished =
       has_writer_ || form == SaveForm::kPartial || (form == SaveForm::kNew && !is_settled_);
   const bool awaits_retry = RealClock().Now() < next_upload_;
@@ -151,7 +153,7 @@ uint32_t CheckpointKeeper::BitsOf(const FileTree& saved, bool has_ended, bool is
   const auto set = [&bits](uint32_t bit, bool holds) { bits |= holds ? bit : 0; };
   set(SaveBits::kIncomplete,
       (!is_complete && !(has_ended && form == SaveForm::kNone)) || awaits_retry);
-  set(SaveBits::kChanged, is_changed);
+  set(SaveBits::kChanged, is_changed || owes_upload_);
   set(SaveBits::kChangedElsewhere, is_changed && here_.rank > 0);
   set(SaveBits::kWriting, !has_ended && !is_complete && is_unfinished);
   set(SaveBits::kUsual, !is_complete && (form == SaveForm::kUsual || form == SaveForm::kPartial));
@@ -222,8 +224,10 @@ absl::Status CheckpointKeeper::RunWithOthers() {
     }
     WarnIfNeverSaved();
     if (!has(SaveBits::kUnsuccessful) || !has(SaveBits::kChanged)) return absl::OkStatus();
-    StoreLast(
-        {{}, here_.rank, here_.view.size(), has(SaveBits::kDoubtful) || SaveBits::LacksParts(any)});
+    // The save of a single writer must not depend on a machine that is leaving.
+    const int parts = others_write_ ? here_.view.size() : 1;
+    if (here_.rank < parts)
+      StoreLast({{}, here_.rank, parts, has(SaveBits::kDoubtful) || SaveBits::LacksParts(any)});
     return absl::OkStatus();
   }
 }

@@ -29,6 +29,8 @@ namespace {
 constexpr absl::Duration kDdpLinger = absl::Seconds(15);  // the others may still be reading
 // Some loaders take an optimizer step before they read the checkpoint.
 constexpr uint64_t kStepsUntilLoaded = 2;
+// A shutdown may signal a program, which saves and exits with 0, so long before its worker.
+constexpr absl::Duration kSignalSkew = absl::Seconds(1);
 
 std::optional<bool> FlagIn(const nlohmann::json& keys, const char* key) {
   const auto found = keys.find(key);
@@ -95,6 +97,8 @@ class DdpRun {
   // Returns an error unless the program has succeeded. What it has saved is delivered by then.
   absl::Status EndProgram(const DdpHost& host, const absl::Status& served) {
     logged_ = script_->logged().newest();
+    if (keeper_.has_value() && script_->exited_cleanly() && job_.orders.stop().ok())
+      job_.orders.WaitForRelease(kSignalSkew);
     // The program may have had the worker's signal too, so its exit status says nothing.
     if (host.worker_signal().number != 0) job_.orders.WaitForRelease(host.grace);
     if (!served.ok() && !script_->exited_cleanly() && job_.orders.stop().ok()) {

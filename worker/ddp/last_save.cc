@@ -4,8 +4,24 @@
 #include <algorithm>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 
 namespace gg {
+namespace {
+
+constexpr uint64_t kMaxLoggedBytes = 1 << 18;
+
+// Returns by how much a file of a whole save may be smaller than in an earlier one.
+uint64_t SlackOf(uint64_t bytes) {
+  return bytes / 100 + 16;
+}
+
+bool IsTemporaryName(absl::string_view name) {
+  return absl::EndsWith(name, ".tmp") || absl::EndsWith(name, ".temp") ||
+         absl::EndsWith(name, ".partial");
+}
+
+}  // namespace
 
 SaveForms::Shape SaveForms::ShapeOf(const FileTree& tree) {
   Shape shape;
@@ -33,30 +49,59 @@ void SaveForms::Learn(const FileTree& written, size_t max_count) {
     files.count = std::min(files.count, max_count);
 }
 
+uint64_t SaveForms::LargestFile(const Shape& shape) {
+  uint64_t bytes = 0;
+  for (const auto& [name, files] : shape) bytes = std::max(bytes, files.min_bytes);
+  return bytes;
+}
+
+bool SaveForms::Repeats(const Shape& written, const Shape& known, bool settled) {
+  const auto first = written.find(known.begin()->first);
+  if (first == written.end()) return false;
+  // Several saves since the last whole one give a multiple.
+  const size_t saves = first->second.count / known.begin()->second.count;
+  return std::ranges::all_of(known, [&](const auto& entry) {
+    const auto& [name, then] = entry;
+    const auto now = written.find(name);
+    const uint64_t slack = settled ? SlackOf(then.min_bytes) : 0;
+    return now != written.end() && now->second.count == saves * then.count &&
+           now->second.min_bytes + slack >= then.min_bytes &&
+           (now->second.min_bytes > 0 || then.min_bytes == 0);
+  });
+}
+
 SaveForm SaveForms::Classify(const FileTree& whole, const FileTree& tree, bool settled) const {
   if (tree == whole) return SaveForm::kNone;
-  Shape shape = ShapeOf(WrittenSince(whole, tree));
-  const auto is_known = [&](const std::string& name) {
-    return std::ranges::any_of(shapes_, [&](const Shape& known) { return known.contains(name); });
+  const Shape written = ShapeOf(WrittenSince(whole, tree));
+  bool is_usual = false;
+  for (const auto& entry : written) {
+    const auto has_it = [&](const Shape& known) { return known.contains(entry.first); };
+    const auto explains_it = [&](const Shape& known) {
+      return has_it(known) && Repeats(written, known, settled);
+    };
+    if (std::ranges::any_of(shapes_, explains_it)) {
+      is_usual = true;
+    } else if (std::ranges::any_of(shapes_, has_it) || IsTemporaryName(entry.first)) {
+      return SaveForm::kPartial;
+    }
+  }
+  if (is_usual) return SaveForm::kUsual;
+  const auto is_larger = [&](const Shape& known) {
+    return LargestFile(known) > LargestFile(written) + SlackOf(LargestFile(known));
   };
-  std::erase_if(shape, [&](const auto& files) { return !is_known(files.first); });
-  if (shape.empty()) return WrittenSince(tree, whole).empty() ? SaveForm::kNew : SaveForm::kPartial;
+  const bool only_adds = WrittenSince(tree, whole).empty();
+  return only_adds && std::ranges::none_of(shapes_, is_larger) ? SaveForm::kNew
+                                                               : SaveForm::kPartial;
+}
 
-  const auto matches = [&](const auto& now, const auto& then) {
-    const uint64_t slack = settled ? then.second.min_bytes / 100 + 16 : 0;
-    // Several saves since the last whole one give a multiple.
-    return now.first == then.first && now.second.count % then.second.count == 0 &&
-           now.second.min_bytes + slack >= then.second.min_bytes &&
-           (now.second.min_bytes > 0 || then.second.min_bytes == 0);
+bool HasOnlyLogged(const FileTree& whole, const FileTree& tree) {
+  const FileTree written = WrittenSince(whole, tree);
+  const auto has_grown = [&](const auto& file) {
+    const auto old = whole.find(file.first);
+    return old != whole.end() && file.second.bytes > old->second.bytes;
   };
-  const auto is_repeated = [&](const Shape& known) {
-    if (!std::ranges::equal(shape, known, matches)) return false;
-    const size_t saves = shape.begin()->second.count / known.begin()->second.count;
-    return std::ranges::all_of(shape, [&](const auto& files) {
-      return files.second.count == saves * known.at(files.first).count;
-    });
-  };
-  return std::ranges::any_of(shapes_, is_repeated) ? SaveForm::kUsual : SaveForm::kPartial;
+  return tree.size() == whole.size() && std::ranges::all_of(written, has_grown) &&
+         BytesOf(written) < std::min(kMaxLoggedBytes, BytesOf(tree) / 100);
 }
 
 bool IsDoubtful(SaveForm form, ProgramEnd end, bool settled, bool had_writer) {

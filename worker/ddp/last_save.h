@@ -19,7 +19,7 @@ enum class SaveForm : uint8_t {
   kNone,     // Nothing has changed.
   kUsual,    // It has written all files of an earlier save, and none is smaller.
   kPartial,  // It has written only some of them, or has damaged files that it does not usually write.
-  kNew,      // It only adds files of other names.
+  kNew,  // It only adds files of other names, one of which is as large as those of an earlier save.
 };
 
 // Remembers what one machine has written in its whole saves. Numbers in names do not count.
@@ -37,15 +37,21 @@ class SaveForms {
   };
   using Shape = std::map<std::string, Files>;  // By name, with each number as "#".
   static Shape ShapeOf(const FileTree& tree);
+  static bool Repeats(const Shape& written, const Shape& known, bool settled);
+  static uint64_t LargestFile(const Shape& shape);
 
   std::vector<Shape> shapes_;  // The newest few.
 };
 
 enum class ProgramEnd : uint8_t {
-  kOrderly,  // It has exited with status 0, and no signal has cut into a save.
-  kOwn,      // It has failed, or has ended at a signal that came between two saves.
-  kKilled,   // It may have been at any point.
+  kOrderly,     // It has exited with status 0, and no signal has cut into a save.
+  kTerminated,  // It has ended at a signal that came between two saves.
+  kFailed,
+  kKilled,  // It may have been at any point.
 };
+
+// Returns whether small files have grown, and nothing else has changed. That is a log, and no save.
+bool HasOnlyLogged(const FileTree& whole, const FileTree& tree);
 
 // Returns whether this machine's files may be torn.
 bool IsDoubtful(SaveForm form, ProgramEnd end, bool settled, bool had_writer);

@@ -42,8 +42,8 @@ ProgramEnd ProgramStop::End() const {
   if (!exit.has_value() || cut_into_save_) return ProgramEnd::kKilled;
   const int code = exit->code.value_or(128 + exit->signal);
   if (code == 0) return ProgramEnd::kOrderly;
-  return code <= 128 || (has_asked() && code == 128 + SIGTERM) ? ProgramEnd::kOwn
-                                                               : ProgramEnd::kKilled;
+  if (has_asked() && code == 128 + SIGTERM) return ProgramEnd::kTerminated;
+  return code <= 128 ? ProgramEnd::kFailed : ProgramEnd::kKilled;
 }
 
 }  // namespace gg

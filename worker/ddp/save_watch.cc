@@ -19,8 +19,8 @@ constexpr uint64_t kRestlessSteps = 100;
 
 FileTree WithoutLogs(FileTree tree) {
   std::erase_if(tree, [](const auto& file) {
-    constexpr absl::string_view kEndings[] = {"/",    ".log",   "log.txt", ".out",
-                                              ".csv", ".jsonl", ".wandb"};
+    constexpr absl::string_view kEndings[] = {"/",      ".log",   "log.txt", ".out", ".csv",
+                                              ".jsonl", ".wandb", ".png",    ".jpg"};
     const auto has_ending = [&](absl::string_view end) { return absl::EndsWith(file.first, end); };
     return std::ranges::any_of(kEndings, has_ending) || absl::StrContains(file.first, ".tfevents.");
   });

@@ -225,6 +225,7 @@ void JobApplier::operator()(const event::JobAdvanced& e) const {
   } else {
     job->reason = job->spec.runs_script() ? "training is done; final average and the script's end"
                                           : "training is done; final average and evaluation";
+    if (job->spec.script.ddp) job->reason = "the program is ending";
     AddNote(state->options, {e.time, false, "Completing", job->reason, ""}, job);
   }
 }

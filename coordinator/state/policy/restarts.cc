@@ -59,8 +59,9 @@ Decision Restart(const ClusterState& state, const Job& job, const RestartRequest
                           : job.checkpoints.empty() && !is_planned
                               ? "the job restarts from the start"
                               : "the job restarts from its newest checkpoint";
-  std::string reason = absl::StrCat(request.reason, "; ", how, " when it has ",
-                                    CountWorkers(LeastToStart(job.spec)));
+  std::string reason = absl::StrCat(request.reason, "; ", how);
+  if (!is_planned || request.culprit >= 0)
+    absl::StrAppend(&reason, " when it has ", CountWorkers(LeastToStart(job.spec)));
   if (is_failure) {
     absl::StrAppend(&reason, " (", job.futile_restarts + 1, " of ", job.spec.checkpoint.restarts,
                     " restarts without a new checkpoint)");

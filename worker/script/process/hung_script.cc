@@ -73,6 +73,18 @@ std::vector<pid_t> ProcessesWithStacks(pid_t root) {
   return processes;
 }
 
+void TerminateAllButFilters(pid_t root, pid_t group) {
+  std::vector<pid_t> targets = DescendantsOf(root);
+  std::erase_if(targets, [group](pid_t pid) { return getpgid(pid) != group; });
+  const auto is_filter = [](pid_t pid) {
+    std::error_code error;
+    return std::filesystem::is_fifo(absl::StrCat("/proc/", pid, "/fd/0"), error) &&
+           !HandlesSignal(pid, SIGTERM);
+  };
+  if (std::erase_if(targets, is_filter) == 0) targets = {-group};  // This misses no new child.
+  for (const pid_t target : targets) kill(target, SIGTERM);
+}
+
 void AskForStack(pid_t process) {
   syscall(SYS_tgkill, process, process, kStackSignal);
 }

@@ -240,6 +240,7 @@ class ChildScript final : public ScriptProcess {
 
   // Without the launcher, which may kill its child when it is signalled itself.
   void SignalScript(int signal) const {
+    if (is_ddp_ && signal == SIGTERM) return TerminateAllButFilters(supervisor_->pid(), pid_);
     if (is_ddp_ || !server_->SignalJoined(signal)) kill(-pid_, signal);
   }
 
