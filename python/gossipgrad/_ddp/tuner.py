@@ -25,6 +25,7 @@ _CLEAR_GAIN = 2.0
 _CHANGES = (1.25, 3.0)  # The factors by which a step, or its wait, must differ to outdate what was measured.
 _MIN_WAIT_SHARE = 0.01  # Of a step. Shorter waits count as equal.
 _TRIAL_SHARE = 0.01  # Of the time, for trials of more bits that no forecast favours.
+_HIDDEN_SHARE = 0.5  # Of the computing, during which the link can work.
 _SCALE_BITS = 0.2  # These travel with each value.
 _GATHERED_BITS = 32  # FSDP usually gathers 16-bit weights twice in a step.
 _WEIGHT_BITS = 4  # The bound on their error often keeps coded weights at this width.
@@ -128,7 +129,10 @@ class Tuner:
         if self.bits != DDP_BITS:
             fixed = min(fixed, self.wait_seconds)
             link -= fixed
-        link *= self._wire_bits(bits) / self._wire_bits(self.bits)
+        ratio = self._wire_bits(bits) / self._wire_bits(self.bits)
+        # Fewer bits also shorten the part of the transfer that the backward pass hides.
+        hidden = _HIDDEN_SHARE * (self.step_seconds - self.wait_seconds) if bits < self.bits < DDP_BITS else 0
+        link = max((link + hidden) * ratio - hidden, link * ratio**2 if hidden else 0)
         return self.step_seconds - self.wait_seconds + link + (self.delay_seconds if bits == DDP_BITS else fixed)
 
     def _wire_bits(self, bits: int) -> float:

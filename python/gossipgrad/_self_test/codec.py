@@ -36,14 +36,14 @@ def _bucket_seconds(device: torch.device, machines: int) -> float:
     mean.set_feedback(True)
     gradients = torch.randn(_BUCKET.rows * _BUCKET.columns, device=device)
     output = torch.empty_like(gradients)
-    for_all = mean.encode(0, gradients).contiguous()
+    for_all = mean.encode(0, gradients).expand(machines, -1).contiguous()
     for_owner = for_all[:1].repeat(machines, 1)
 
     def run(buckets: int) -> float:
         begin = _now(device)
         for serial in range(buckets):
             mean.encode(serial, gradients)
-            if mean.has_owners:
+            if machines > 2:
                 mean.answer(serial, for_owner, output)
             mean.decode(serial, for_all[None], output)
         return _now(device) - begin
