@@ -28,6 +28,8 @@ namespace {
 using Steady = std::chrono::steady_clock;
 using Frame = std::span<const uint8_t>;
 
+constexpr int kReadsPerTurn = 64;
+
 // Offsets in a frame, which begins with a virtio_net_hdr.
 constexpr size_t kGsoType = 1;
 constexpr size_t kGsoSize = 4;
@@ -84,10 +86,12 @@ class Switch {
       const timespec timeout = {wait.count() / 1'000'000'000, wait.count() % 1'000'000'000};
       if (ppoll(devices_.data(), devices_.size(), &timeout, nullptr) < 0 && errno != EINTR) return;
       for (size_t port = 0; port < devices_.size(); ++port) {
-        if (devices_[port].revents == 0) continue;
-        const ssize_t size = read(devices_[port].fd, buffer.data(), buffer.size());
-        if (size < 0 && errno != EAGAIN) return;
-        if (size >= ssize_t{kIp}) Route(port, Frame(buffer).first(static_cast<size_t>(size)));
+        for (int i = 0; devices_[port].revents != 0 && i < kReadsPerTurn; ++i) {
+          const ssize_t size = read(devices_[port].fd, buffer.data(), buffer.size());
+          if (size < 0 && errno != EAGAIN) return;
+          if (size < ssize_t{kIp}) break;
+          Route(port, Frame(buffer).first(static_cast<size_t>(size)));
+        }
       }
     }
   }

@@ -20,11 +20,12 @@ class Testbed(cluster.Cluster):
     network: net.ShapedNetwork
     grace_seconds = 5
 
-    def __init__(self, network: net.ShapedNetwork, bin_dir: Path, tls: bool = False) -> None:
+    def __init__(self, network: net.ShapedNetwork, bin_dir: Path, tls: bool = False, runs_scripts: bool = False) -> None:
         self._temporary = tempfile.TemporaryDirectory(prefix="gg-shaped-")
         super().__init__(bin_dir, Path(self._temporary.name), network)
         self.store = ":memory:"
         self._jobs = 0
+        self._worker_flags = ["--http-listen", "127.0.0.1:0", *(["--allow-scripts"] if runs_scripts else [])]
         try:
             if tls:
                 self.use_tls()
@@ -44,7 +45,7 @@ class Testbed(cluster.Cluster):
         for host in self.worker_hosts():
             name = worker_on(host)
             self.host_of[name] = host
-            self.spawn_worker(name, "--listen", f"{self.network.address[host]}:0", "--http-listen", "127.0.0.1:0")
+            self.spawn_worker(name, "--listen", f"{self.network.address[host]}:0", *self._worker_flags)
 
     def _wait_for_workers(self) -> None:
         deadline = time.monotonic() + self.start_timeout_seconds

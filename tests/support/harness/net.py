@@ -29,6 +29,7 @@ CORE = "bridge0"
 BURST_SECONDS = 0.004
 LEAST_BURST = 64_000  # bytes; one packet as TCP hands it down
 QUEUE_MS = 100  # as in a switch that buffers about one message
+DELAY_LINE_NICE = -15
 CLONE_NEWNET = 0x40000000
 # linux/if_tun.h
 TUNSETIFF = 0x400454CA
@@ -292,6 +293,10 @@ class ShapedNetwork(Network):
         except OSError as error:
             raise Unavailable(f"cannot start the delay line: {error}; build gg-bench-delay") from None
         self._cleanup.callback(processes.end, [delay_line])
+        # A delay line that waits for a CPU adds delay. Linux may rank its session, and not the process.
+        with contextlib.suppress(OSError):
+            os.setpriority(os.PRIO_PROCESS, delay_line.pid, DELAY_LINE_NICE)
+            Path(f"/proc/{delay_line.pid}/autogroup").write_text(str(DELAY_LINE_NICE))
 
     def _shape(self, link: _Link, mbit: float, least_burst: int, queue_ms: int) -> None:
         burst = max(least_burst, int(mbit * 1e6 / 8 * BURST_SECONDS))
@@ -316,7 +321,9 @@ class ShapedNetwork(Network):
 
     def bytes_from_site(self, site: int) -> int:
         """Returns how many bytes have left the site so far, with headers and retransmissions."""
-        (device,) = json.loads(ip("-n", self.space(SWITCH), "-json", "-stats", "link", "show", self._uplinks[site].port))
+        (device,) = json.loads(
+            ip("-n", self.space(SWITCH), "-json", "-stats", "link", "show", self._uplinks[site].port)
+        )
         return int(device["stats64"]["rx"]["bytes"])
 
     def set_congestion_control(self, algorithm: str, locked: bool = False) -> None:
