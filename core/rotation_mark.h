@@ -15,6 +15,8 @@
 namespace gg {
 
 inline constexpr absl::string_view kHoldMark = ";hold";
+// Likewise, the worker chooses its partners by site (core/schedule/sites.h).
+inline constexpr absl::string_view kSitesMark = ";sites";
 
 // Only gRPC addresses can be those of another release.
 inline bool AllHoldRotations(const View& view) {

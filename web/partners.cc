@@ -12,8 +12,10 @@
 #include "absl/strings/str_cat.h"
 #include "core/ids.h"
 #include "core/rotation_mark.h"
+#include "core/schedule/by_site.h"
 #include "core/schedule/grouping.h"
 #include "core/schedule/schedule.h"
+#include "core/schedule/sites.h"
 #include "core/spec/exchange/plan.h"
 #include "core/spec/exchange_use.h"
 #include "core/spec/job_spec.h"
@@ -57,11 +59,11 @@ absl::StatusOr<std::unique_ptr<PartnerSchedule>> ScheduleIn(const JobSpec& spec,
   if (spec.exchange.schedule == "hierarchical") places = PlacesOf(view, spec.exchange.topology);
   if (places.ok()) {
     options.places = *std::move(places);
-    auto schedule = MakeSchedule(spec.exchange.schedule, options);
+    auto schedule = MakeScheduleForSites(spec.exchange.schedule, options, SitesOf(view));
     if (schedule.ok()) return schedule;
   }
   // With such a number of workers the job goes on with this one.
-  return MakeSchedule("dissemination", options);
+  return MakeScheduleForSites("dissemination", options, SitesOf(view));
 }
 
 Json PairsToJson(const std::vector<Partners>& table) {

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "core/schedule/sites.h"
 #include "core/spec/exchange_use.h"
 #include "core/status.h"
 #include "core/worker_id.h"
@@ -55,6 +56,9 @@ void WarnOfUnreadPlaces(Session& session, const WorkerPlaces& places,
   for (const auto& entry : places) {
     const std::string& label = entry.first;
     const bool read = std::any_of(specs.begin(), specs.end(), [&](const JobSpec& spec) {
+      const bool follows_sites = spec.exchange.schedule == "dissemination" &&
+                                 IsUsed(spec.exchange, "spec.exchange.schedule");
+      if (label == kSiteLabel && (follows_sites || spec.runs_script())) return true;
       return spec.exchange.topology == label && IsUsed(spec.exchange, "spec.exchange.topology");
     });
     if (read) continue;

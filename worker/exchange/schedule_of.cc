@@ -8,7 +8,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "core/rotation_mark.h"
+#include "core/schedule/by_site.h"
 #include "core/schedule/grouping.h"
+#include "core/schedule/sites.h"
 #include "core/spec/exchange/algorithms.h"
 #include "core/spec/exchange_use.h"
 #include "core/status.h"
@@ -43,7 +45,8 @@ absl::StatusOr<std::unique_ptr<PartnerSchedule>> ScheduleOf(const ExchangeSpec& 
   } else if (spec.schedule == "hierarchical" && size == 1) {
     options.places = {""};
   }
-  return MakeSchedule(spec.schedule, options);
+  if (view == nullptr) return MakeSchedule(spec.schedule, options);
+  return MakeScheduleForSites(spec.schedule, options, SitesOf(*view));
 }
 
 ExchangeInView ExchangeOf(const ExchangeSpec& spec, uint64_t seed, int size, const View* view) {
