@@ -64,7 +64,7 @@ gg_test(conformance_transport_grpc_hostile_test
 # Without the search for leaks: 576 bytes are lost for some TLS connections, allocated by gRPC 1.51 in its own poller
 # (grpc_slice_buffer_add_indexed). Whether the way in which the transport ends its connections has a part in that is not known.
 gg_test(conformance_transport_grpc_secured_test
-  SRCS grpc_idle_links_test.cc grpc_secured_instance.cc grpc_secured_attack_test.cc grpc_shared_memory_test.cc ${suite}
+  SRCS grpc_idle_links_test.cc grpc_secured_instance.cc grpc_secured_attack_test.cc grpc_shared_memory_test.cc grpc_stripes_test.cc ${suite}
   DEPS core platform proto security security/grpc worker/transport worker/transport/grpc
   ABSL strings time ENV ASAN_OPTIONS=detect_leaks=0
   LABELS conformance TIMEOUT 300)

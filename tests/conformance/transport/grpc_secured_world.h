@@ -24,8 +24,8 @@ inline constexpr char kViewSecret[] = "what only the coordinator has";
 
 class SecuredWorld final : public TransportWorld {
  public:
-  explicit SecuredWorld(bool unix_socket, bool shared_memory = false)
-      : unix_socket_(unix_socket), shared_memory_(shared_memory) {}
+  explicit SecuredWorld(bool unix_socket, bool shared_memory = false, int connections = 0)
+      : unix_socket_(unix_socket), shared_memory_(shared_memory), connections_(connections) {}
 
   std::unique_ptr<Transport> Make(const TransportOptions& options) override {
     const std::string name = absl::StrCat("host-", names_.size());
@@ -33,6 +33,7 @@ class SecuredWorld final : public TransportWorld {
     grpc_options.base = options;
     grpc_options.same_host_unix_socket = unix_socket_;
     grpc_options.shared_memory = shared_memory_;
+    grpc_options.connections = connections_;
     auto keyring = std::make_shared<ViewKeyring>();
     grpc_options.keyring = keyring;
     auto tls = Tls::Open(authority_.Issue(Role::kWorker, name), {Role::kWorker});
@@ -85,6 +86,7 @@ class SecuredWorld final : public TransportWorld {
   };
 
   const bool unix_socket_, shared_memory_;
+  const int connections_;
   const TestAuthority authority_;
   std::map<std::string, std::string> names_;  // in certificates, by address
 };

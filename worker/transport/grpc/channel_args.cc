@@ -19,10 +19,9 @@ struct IntArgument {
 constexpr IntArgument kBothEnds[] = {
     // One HTTP/2 frame per chunk; the default of 16 KiB costs a header and a slice for each.
     {GRPC_ARG_HTTP2_MAX_FRAME_SIZE, kMaxFrameBytes},
-    // The window of a stream, and with it what a held-back sender can still get rid of.
+    // The window of a stream, until the receiver has measured the path.
     {GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, 16 << 20},
     {GRPC_ARG_HTTP2_WRITE_BUFFER_SIZE, 16 << 20},
-    {GRPC_ARG_HTTP2_BDP_PROBE, 0},  // no pings that a busy peer answers late
     // To begin with; it grows with the traffic. gRPC 1.51 leaks the list of a TLS handshake's read buffer that has more than 8 slices of 64 KiB.
     {GRPC_ARG_TCP_READ_CHUNK_SIZE, 256 << 10},
     {GRPC_ARG_TCP_MIN_READ_CHUNK_SIZE, 256 << 10},
@@ -47,6 +46,7 @@ grpc::ChannelArguments AnyLinkArguments() {
   grpc::ChannelArguments arguments;
   for (const IntArgument& a : kBothEnds) arguments.SetInt(a.name, a.value);
   arguments.SetString(GRPC_ARG_OPTIMIZATION_TARGET, kThroughput);
+  arguments.SetInt(GRPC_ARG_HTTP2_BDP_PROBE, 0);  // A sender receives next to nothing.
   arguments.SetMaxSendMessageSize(kMaxFrameBytes);
   arguments.SetMaxReceiveMessageSize(64 << 10);  // a StreamClosed
   return arguments;
@@ -78,6 +78,13 @@ grpc::ChannelArguments SecuredLinkChannelArguments(absl::Duration connect_timeou
 
 void SetLinkArguments(grpc::ServerBuilder* builder, absl::Duration silence) {
   for (const IntArgument& a : kBothEnds) builder->AddChannelArgument(a.name, a.value);
+  // The windows follow the path, from 4 MiB up. Without probes, gRPC 1.51 keeps the connection's
+  // window at 64 KiB beyond the frame that is being read, so each frame costs a round trip.
+  builder->AddChannelArgument(GRPC_ARG_HTTP2_BDP_PROBE, 1);
+  builder->AddChannelArgument(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
+  // Newer versions of gRPC give a probe a timeout of its own.
+  builder->AddChannelArgument("grpc.http2.ping_timeout_ms",
+                              static_cast<int>(absl::ToInt64Milliseconds(silence)));
   // This end's sockets are out of reach, so gRPC has to ask.
   const KeepAlive keep_alive(silence);
   builder->AddChannelArgument(GRPC_ARG_KEEPALIVE_TIME_MS, keep_alive.time_ms);

@@ -35,6 +35,7 @@ constexpr uint32_t kOffset = Key(6, WireFormatLite::WIRETYPE_VARINT);
 constexpr uint32_t kChecksum = Key(7, WireFormatLite::WIRETYPE_FIXED64);
 constexpr uint32_t kRingBytes = Key(8, WireFormatLite::WIRETYPE_VARINT);
 constexpr uint32_t kIdleKey = Key(9, WireFormatLite::WIRETYPE_VARINT);
+constexpr uint32_t kSequenceKey = Key(10, WireFormatLite::WIRETYPE_VARINT);
 constexpr uint32_t kChunk = Key(15, WireFormatLite::WIRETYPE_LENGTH_DELIMITED);
 constexpr uint32_t kMaxHelloBytes = 4096;
 // What is copied is hashed next, and shall still be in the first-level cache then.
@@ -95,15 +96,16 @@ grpc::ByteBuffer EncodeHello(const gossipgrad::v1::Hello& hello) {
   return grpc::ByteBuffer(&slice, 1);
 }
 
-grpc::ByteBuffer EncodeIdle() {
+grpc::ByteBuffer EncodeIdle(uint64_t sequence) {
   gossipgrad::v1::Frame frame;
   frame.set_idle(true);
+  frame.set_sequence(sequence);
   const grpc::Slice slice(frame.SerializeAsString());
   return grpc::ByteBuffer(&slice, 1);
 }
 
 grpc::ByteBuffer EncodeChunk(const FrameHeader& header, const grpc::Slice& chunk) {
-  uint8_t bytes[96];  // eight fields of at most 11 bytes
+  uint8_t bytes[104];  // nine fields of at most 11 bytes
   uint8_t* end = PutVarint(kChannel, header.channel, bytes);
   end = PutVarint(kStep, header.step, end);
   end = PutVarint(kBlock, header.block, end);
@@ -112,6 +114,7 @@ grpc::ByteBuffer EncodeChunk(const FrameHeader& header, const grpc::Slice& chunk
   end = CodedOutputStream::WriteTagToArray(kChecksum, end);
   end = CodedOutputStream::WriteLittleEndian64ToArray(header.checksum, end);
   end = PutVarint(kRingBytes, header.ring_bytes, end);
+  end = PutVarint(kSequenceKey, header.sequence, end);
   if (header.chunk_bytes > 0) {
     end = CodedOutputStream::WriteTagToArray(kChunk, end);
     end = CodedOutputStream::WriteVarint64ToArray(header.chunk_bytes, end);
@@ -172,6 +175,9 @@ absl::Status FrameReader::ReadFields() {
         break;
       case kRingBytes:
         ok = in_.ReadVarint64(&header_.ring_bytes);
+        break;
+      case kSequenceKey:
+        ok = in_.ReadVarint64(&header_.sequence);
         break;
       case kIdleKey: {
         uint64_t idle = 0;

@@ -28,6 +28,7 @@ inline constexpr uint32_t kPeerProtocolVersion = 1;
 inline constexpr uint64_t kMaxFrameChunkBytes = 1 << 20;
 // The largest Frame: a chunk and its header, or a Hello.
 inline constexpr int kMaxFrameBytes = static_cast<int>(kMaxFrameChunkBytes) + (16 << 10);
+inline constexpr int kMaxLinkConnections = 16;  // the first one and its stripes
 inline constexpr char kExchangeMethod[] = "/gossipgrad.v1.PeerService/Exchange";
 
 struct FrameHeader {
@@ -39,6 +40,7 @@ struct FrameHeader {
   uint64_t checksum = 0;
   uint64_t chunk_bytes = 0;  // in the frame
   uint64_t ring_bytes = 0;   // in the stream's shared ring instead
+  uint64_t sequence = 0;     // its place among the frames of a link that may have stripes
   bool idle = false;         // the last frame of a stream whose sender stays
   uint64_t payload_bytes() const { return chunk_bytes + ring_bytes; }
 };
@@ -48,7 +50,7 @@ uint64_t ChunkChecksum(const uint8_t* data, size_t bytes);
 grpc::Slice CopyChunk(const uint8_t* data, size_t bytes, uint64_t* checksum);
 
 grpc::ByteBuffer EncodeHello(const gossipgrad::v1::Hello& hello);
-grpc::ByteBuffer EncodeIdle();
+grpc::ByteBuffer EncodeIdle(uint64_t sequence = 0);
 // `chunk` holds header.chunk_bytes bytes and is not copied.
 grpc::ByteBuffer EncodeChunk(const FrameHeader& header, const grpc::Slice& chunk);
 

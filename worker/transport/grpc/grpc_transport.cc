@@ -49,7 +49,8 @@ class GrpcTransport final : public Transport, public InStreamHost, public WireHo
 
   absl::string_view name() const override { return "grpc"; }
   std::string local_address() const override {
-    return absl::StrCat(listener_->address().ToString(), kWidenMark, kRelayMark, kHoldMark);
+    return absl::StrCat(listener_->address().ToString(), kSitesMark, kWidenMark, kRelayMark,
+                        kHoldMark);
   }
 
   absl::StatusOr<std::unique_ptr<PeerGroup>> Join(absl::string_view job_id, const View& view,
@@ -69,7 +70,8 @@ class GrpcTransport final : public Transport, public InStreamHost, public WireHo
                                    .shared_memory = options_.shared_memory,
                                    .close_idle_links = options_.close_idle_links,
                                    .secured = std::move(secured),
-                                   .secrets = {}};
+                                   .secrets = {},
+                                   .paths = &paths_};
     if (options_.tls != nullptr) {
       GG_ASSIGN_OR_RETURN(wire_options.secrets, SecretsOf(job_id, view));
     }
@@ -185,6 +187,7 @@ class GrpcTransport final : public Transport, public InStreamHost, public WireHo
   // The loop's thread only, from here to the loop itself.
   GroupTable groups_;
   std::vector<GrpcWire*> wires_;
+  TcpPaths paths_{options_.silence, options_.connections, options_.on_path};
   OutStreamSet out_;
   std::set<std::unique_ptr<InStream>, std::less<>> in_;
   CqLoop loop_;  // last: its thread ends before the rest goes

@@ -13,6 +13,7 @@
 
 #include "security/grpc/tls.h"
 #include "security/view_keyring.h"
+#include "worker/transport/grpc/tcp_path.h"
 #include "worker/transport/transport.h"
 
 namespace gg {
@@ -34,6 +35,10 @@ struct GrpcTransportOptions {
   absl::Duration connect_timeout = absl::Seconds(10);
   // A peer that answers nothing for so long is lost. One that is only slow answers.
   absl::Duration silence = absl::Seconds(90);
+  // The TCP connections of each link, up to 16. With 0, a long path gets as many as it needs.
+  int connections = 0;
+  // Hears of each long path while it is in use, on the transport's thread. It must not block.
+  TcpPaths::Listener on_path = nullptr;
   // Both or none. With them peers on other hosts, and those of other users, are reached over TLS alone; each stream must show
   // the token of its two ranks, made of what `keyring` has of the view before it is joined.
   std::shared_ptr<const Tls> tls;

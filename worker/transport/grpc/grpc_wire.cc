@@ -18,6 +18,7 @@ namespace {
 // uses up only one.
 constexpr absl::Duration kGraceSlice = absl::Milliseconds(250);
 constexpr int kGraceSlices = 8;
+constexpr int kMaxLargeViewConnections = 4;  // of a link
 
 Greeting GreetingOf(const gossipgrad::v1::Hello& hello, const std::string& identity) {
   return {hello.job_id(),  hello.view(),      hello.from_rank(),
@@ -71,15 +72,19 @@ std::unique_ptr<OutLink> GrpcWire::MakeLink(Rank peer) {
   };
   return std::make_unique<OutLink>(
       loop_, out_streams_,
-      OutLink::Options{.peer_name = group_->PeerName(peer),
-                       .targets = options_.targets[peer],
-                       .hello = std::move(hello),
-                       .connect_timeout = options_.connect_timeout,
-                       .silence = options_.silence,
-                       .chunk_bytes = options_.chunk_bytes,
-                       .shared_memory = options_.shared_memory,
-                       .secured = secured_,
-                       .identity = std::move(identity)},
+      OutLink::Options{
+          .peer_name = group_->PeerName(peer),
+          .targets = options_.targets[peer],
+          .hello = std::move(hello),
+          .connect_timeout = options_.connect_timeout,
+          .silence = options_.silence,
+          .chunk_bytes = options_.chunk_bytes,
+          .shared_memory = options_.shared_memory,
+          .secured = secured_,
+          .identity = std::move(identity),
+          .worker_id = group_->view.members[peer].worker_id,
+          .paths = options_.paths,
+          .max_connections = group_->large ? kMaxLargeViewConnections : kMaxLinkConnections},
       OutLink::Events{
           .down = down, .up = up, .idle = [this] { links_.TidySoon(); }, .closed = closed});
 }

@@ -42,6 +42,7 @@ class GrpcWire final : public Wire, public InStreamOwner {
     bool shared_memory, close_idle_links;
     std::shared_ptr<SecuredChannels> secured;  // null: links are not, and there are no secrets
     ViewSecrets secrets;
+    TcpPaths* paths;  // outlives the wire
   };
   GrpcWire(CqLoop* loop, OutStreamSet* streams, WireHost* host, GroupState* group, Options options);
 
@@ -59,6 +60,7 @@ class GrpcWire final : public Wire, public InStreamOwner {
 
   GroupState* group() override { return group_; }
   const std::shared_ptr<SecuredChannels>& secured() const { return secured_; }
+  InStream* StreamOf(Rank peer) override { return streams_[peer]; }
   void Bind(InStream* stream, Rank peer) override;
   void Unbind(InStream* stream, Rank peer, const absl::Status& why) override;
   bool closes_idle() const override { return bound_ > 0; }

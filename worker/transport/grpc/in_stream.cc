@@ -14,6 +14,7 @@ namespace {
 
 // Who opens a stream has its Hello ready.
 constexpr absl::Duration kHelloPatience = absl::Seconds(30);
+constexpr absl::Duration kMaxMeasureTime = absl::Seconds(10);
 
 absl::Status BadFrame(absl::string_view what) {
   return absl::InvalidArgumentError(absl::StrCat("bad frame: ", what));
@@ -67,6 +68,7 @@ void InStream::AwaitFor(absl::Duration patience) {
   if (timer_) host_->loop()->CancelTimer(*std::exchange(timer_, std::nullopt));
   timer_ = host_->loop()->After(patience, [this] {
     timer_.reset();
+    if (state_ == State::kDiscarding) return Close(absl::StatusCode::kOk, "");
     Refuse(state_ == State::kHello
                ? absl::DeadlineExceededError("no Hello came")
                : absl::FailedPreconditionError(absl::StrCat(
@@ -85,8 +87,10 @@ void InStream::OnRead(bool ok) {
   --operations_;
   reading_ = false;
   if (state_ == State::kClosed) return MaybeGone();
-  if (!ok) return End(absl::UnavailableError("the peer ended its stream"));
-  HandleFrame();
+  if (ok) return state_ == State::kDiscarding ? Read() : HandleFrame();
+  has_ended_ = true;
+  if (state_ == State::kBound && !is_cancelled_) return Resume();  // Stripes may have more.
+  End(absl::UnavailableError("the peer ended its stream"));
 }
 
 void InStream::HandleFrame() {
@@ -98,6 +102,12 @@ void InStream::HandleFrame() {
   if (!status.ok()) return Refuse(status);
   if (state_ != State::kHello) return Resume();
   hello_ = *frame_->hello();
+  if (hello_.measures()) {
+    state_ = State::kDiscarding;
+    frame_.reset();
+    AwaitFor(kMaxMeasureTime);
+    return Read();
+  }
   state_ = State::kParked;
   AwaitFor(host_->join_grace());
   Seat();
@@ -112,8 +122,10 @@ void InStream::Seat() {
   const absl::StatusOr<InStreamOwner*> owner =
       host_->Find(hello_, CallerName(*context_.auth_context()));
   if (absl::IsUnavailable(owner.status())) return;  // parked
+  if (hello_.is_stripe() && absl::IsFailedPrecondition(owner.status())) return Follow(nullptr);
   if (!owner.ok()) return Refuse(owner.status());
   if (timer_) host_->loop()->CancelTimer(*std::exchange(timer_, std::nullopt));
+  if (hello_.is_stripe()) return Follow((*owner)->StreamOf(hello_.from_rank()));
   owner_ = *owner;
   peer_ = hello_.from_rank();
   state_ = State::kBound;
@@ -123,8 +135,25 @@ void InStream::Seat() {
   gossipgrad::v1::StreamClosed answer;
   if (hello_.ring_socket() != 0) *answer.mutable_ring() = AnswerRingRequest();
   if (closes_idle_) answer.set_idle(gossipgrad::v1::IDLE_UPDATE_ALLOWED);
-  if (answer.has_ring() || closes_idle_) Write(answer);
+  answer.set_takes_stripes(hello_.link_id() != 0);
+  if (answer.has_ring() || closes_idle_ || answer.takes_stripes()) Write(answer);
   Resume();
+}
+
+void InStream::Follow(InStream* leader) {
+  if (leader == nullptr || hello_.link_id() == 0 || leader->hello_.link_id() != hello_.link_id() ||
+      std::ssize(leader->stripes_) + 1 >= kMaxLinkConnections) {
+    return Close(absl::StatusCode::kAborted,
+                 "the link of this stripe has ended, or has enough of them");
+  }
+  state_ = State::kBound;
+  leader_ = leader;
+  leader->stripes_.push_back(this);
+  frame_.reset();
+  gossipgrad::v1::StreamClosed answer;
+  answer.set_takes_stripes(true);
+  Write(answer);
+  Read();
 }
 
 gossipgrad::v1::RingUpdate InStream::AnswerRingRequest() {
@@ -173,13 +202,36 @@ void InStream::OnWritten(bool ok) {
 
 void InStream::Resume() {
   if (state_ == State::kParked) return Seat();
-  if (state_ != State::kBound || reading_ || frame_ == nullptr) return;
-  if (absl::Status status = TakeMessage(); !status.ok()) return Refuse(status);
-  if (!held_ && state_ == State::kBound) Read();
+  if (leader_ != nullptr) return leader_->Resume();
+  if (state_ != State::kBound) return;
+  while (InStream* const next = NextInTurn()) {
+    const uint64_t sequence = next->frame_->header().sequence;
+    if (absl::Status status = TakeMessage(next->frame_); !status.ok()) return Refuse(status);
+    if (held_ || state_ != State::kBound) return;
+    sequence_ = sequence;
+    next->Read();
+  }
+  const auto cannot_deliver = [](const InStream* stream) {
+    return stream->has_ended_ || stream->frame_ != nullptr;
+  };
+  if (!cannot_deliver(this) || !std::ranges::all_of(stripes_, cannot_deliver)) return;
+  if (has_ended_ || std::ranges::any_of(stripes_, &InStream::has_ended_))
+    return End(absl::UnavailableError("the peer ended its stream"));
+  Refuse(BadFrame(absl::StrCat("number ", sequence_ + 1, " is missing")));
 }
 
-absl::Status InStream::CheckFrame() const {
-  const FrameHeader& h = frame_->header();
+InStream* InStream::NextInTurn() {
+  const auto holds = [](const InStream* stream, uint64_t sequence) {
+    return stream->frame_ != nullptr && stream->frame_->header().sequence == sequence;
+  };
+  if (holds(this, 0) || holds(this, sequence_ + 1)) return this;
+  for (InStream* const stripe : stripes_) {
+    if (holds(stripe, sequence_ + 1)) return stripe;
+  }
+  return nullptr;
+}
+
+absl::Status InStream::CheckFrame(const FrameHeader& h) {
   if (h.channel < 1 || h.channel > 4) return BadFrame(absl::StrCat("channel ", h.channel));
   if (h.block > UINT32_MAX) return BadFrame(absl::StrCat("block ", h.block));
   if (h.offset > h.message_bytes || h.payload_bytes() > h.message_bytes - h.offset) {
@@ -190,9 +242,9 @@ absl::Status InStream::CheckFrame() const {
   return absl::OkStatus();
 }
 
-absl::Status InStream::TakeIdle() {
+absl::Status InStream::TakeIdle(const FrameHeader& h) {
   if (!closes_idle_) return BadFrame("the end of an idle stream, which was not agreed on");
-  if (arrival_ != nullptr || frame_->header().channel != 0) {
+  if (arrival_ != nullptr || h.channel != 0) {
     return BadFrame("the end of an idle stream, within a message");
   }
   owner_->UnbindIdle(this, peer_);
@@ -200,16 +252,16 @@ absl::Status InStream::TakeIdle() {
   return absl::OkStatus();
 }
 
-absl::Status InStream::TakeMessage() {
-  const FrameHeader& h = frame_->header();
+absl::Status InStream::TakeMessage(std::unique_ptr<FrameReader>& frame) {
+  const FrameHeader& h = frame->header();
   held_ = false;
-  if (h.idle) return TakeIdle();
+  if (h.idle) return TakeIdle(h);
   if (closes_idle_) last_used_ = host_->loop()->Now();
   if (h.channel == 0) {  // a Hello alone
-    frame_.reset();
+    frame.reset();
     return absl::OkStatus();
   }
-  GG_RETURN_IF_ERROR(CheckFrame());
+  GG_RETURN_IF_ERROR(CheckFrame(h));
   const Tag tag{static_cast<Channel>(h.channel), h.step, static_cast<uint32_t>(h.block)};
   if (arrival_ == nullptr) {
     if (h.offset != 0) return BadFrame(absl::StrCat("a message begins at offset ", h.offset));
@@ -222,7 +274,7 @@ absl::Status InStream::TakeMessage() {
                                  arrival_->received(), " of ", DescribeTag(arrival_->tag()),
                                  " is due"));
   }
-  const absl::Status read = frame_->ReadChunk(TagMatcher::Destination(arrival_), ring_.get());
+  const absl::Status read = frame->ReadChunk(TagMatcher::Destination(arrival_), ring_.get());
   if (absl::IsDataLoss(read) && tag.channel != Channel::kPair) {
     // That message alone: with the stream would go all that is under way in both directions. Two ends that agree on another transport
     // begin anew with a new stream instead, both of them.
@@ -233,7 +285,7 @@ absl::Status InStream::TakeMessage() {
     return read;
   }
   const uint64_t bytes = h.payload_bytes();
-  frame_.reset();
+  frame.reset();
   Report();
   TagMatcher::Advance(arrival_, bytes);
   if (arrival_->received() == arrival_->bytes()) {
@@ -244,6 +296,7 @@ absl::Status InStream::TakeMessage() {
 
 void InStream::Refuse(const absl::Status& why) {
   if (state_ == State::kClosed) return;
+  if (leader_ != nullptr) return leader_->Refuse(why);
   // Past its Hello a stream breaks the rules only when it is damaged.
   if (owner_ != nullptr) {
     owner_->group()->counters.DroppedChecksum();
@@ -256,6 +309,7 @@ void InStream::Refuse(const absl::Status& why) {
 
 void InStream::End(const absl::Status& why) {
   if (state_ == State::kClosed) return;
+  if (leader_ != nullptr) return leader_->End(why);
   LeaveOwner(why);
   Close(absl::StatusCode::kOk, "");
 }
@@ -275,6 +329,8 @@ void InStream::Close(absl::StatusCode code, absl::string_view reason) {
   if (state_ == State::kClosed) return;
   state_ = State::kClosed;
   owner_ = nullptr;
+  leader_ = nullptr;
+  for (InStream* const stripe : std::exchange(stripes_, {})) stripe->Close(code, reason);
   frame_.reset();
   ring_.reset();
   if (timer_) host_->loop()->CancelTimer(*std::exchange(timer_, std::nullopt));
@@ -297,8 +353,9 @@ void InStream::OnFinished(bool) {
 
 void InStream::OnDone(bool) {
   --operations_;
+  is_cancelled_ = context_.IsCancelled();
   // A stream that is not being read learns only here that its peer is gone.
-  if (state_ != State::kClosed && context_.IsCancelled() && !reading_) {
+  if (state_ != State::kClosed && is_cancelled_ && !reading_) {
     return End(absl::UnavailableError("the connection to the peer broke"));
   }
   MaybeGone();

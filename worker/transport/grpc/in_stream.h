@@ -5,6 +5,9 @@
 // breaks the rules of peer.proto is refused with a reason, and costs nobody but its sender. A
 // sender on this host that asks for a shared ring gets one when its Hello has been accepted.
 //
+// The first stream of a link leads its stripes (out_stream.h). Each holds one frame, and the leader
+// takes them in the order of their sequence numbers. They all end together.
+//
 // Thread-safety: the loop's thread only.
 #ifndef GOSSIPGRAD_WORKER_TRANSPORT_GRPC_IN_STREAM_H_
 #define GOSSIPGRAD_WORKER_TRANSPORT_GRPC_IN_STREAM_H_
@@ -14,6 +17,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "gossipgrad/v1/peer.pb.h"
 #include "worker/transport/group.h"
@@ -29,6 +33,8 @@ class InStreamOwner {
  public:
   virtual ~InStreamOwner() = default;
   virtual GroupState* group() = 0;
+  // The one that speaks for `peer`, or null.
+  virtual InStream* StreamOf(Rank peer) = 0;
   // The stream now speaks for `peer`. It replaces an older one.
   virtual void Bind(InStream* stream, Rank peer) = 0;
   // It does not any more. `why` is kUnavailable.
@@ -76,7 +82,7 @@ class InStream {
   absl::Time last_used() const { return last_used_; }
 
  private:
-  enum class State { kHello, kParked, kBound, kClosed };
+  enum class State { kHello, kParked, kBound, kDiscarding, kClosed };
 
   void OnCall(bool ok);
   void OnRead(bool ok);
@@ -87,10 +93,12 @@ class InStream {
   void AwaitFor(absl::Duration patience);
   void Read();
   void HandleFrame();
-  void Seat();                 // from Hello to its group
-  absl::Status TakeMessage();  // the frame in the buffer
-  absl::Status CheckFrame() const;
-  absl::Status TakeIdle();
+  void Seat();                    // from Hello to its group
+  void Follow(InStream* leader);  // as its stripe; null: there is none
+  InStream* NextInTurn();         // the stream that holds the link's next frame, or null
+  absl::Status TakeMessage(std::unique_ptr<FrameReader>& frame);  // resets it, unless it is held
+  static absl::Status CheckFrame(const FrameHeader& h);
+  absl::Status TakeIdle(const FrameHeader& h);
   gossipgrad::v1::RingUpdate AnswerRingRequest();
   void Report();  // what the sender has to know, if no write is under way
   void Write(const gossipgrad::v1::StreamClosed& answer);
@@ -115,6 +123,11 @@ class InStream {
   std::unique_ptr<SharedRing> ring_;
   gossipgrad::v1::StreamClosed closed_;  // what Finish tells the peer
   bool reading_ = false, writing_ = false, held_ = false, called_ = false;
+  InStream* leader_ = nullptr;  // of a stripe, until it is closed
+  std::vector<InStream*> stripes_;
+  uint64_t sequence_ = 0;   // of the last frame that was taken
+  bool has_ended_ = false;  // no frame follows on this stream
+  bool is_cancelled_ = false;
   bool closes_idle_ = false;
   bool close_wanted_ = false;  // and the sender has not been told yet
   absl::Time last_used_;

@@ -16,6 +16,7 @@
 #include "platform/host.h"
 #include "platform/network.h"
 #include "worker/transport/grpc/channel_args.h"
+#include "worker/transport/grpc/tcp_path.h"
 
 namespace gg {
 namespace {
@@ -89,6 +90,7 @@ absl::StatusOr<std::unique_ptr<Listener>> Listener::Make(const GrpcTransportOpti
     return absl::UnavailableError(
         absl::StrCat("cannot listen on ", options.listen, ": ", WhyNoPort(host, port)));
   }
+  TuneListeners(made->address_.port, options.silence);
   if (options.advertise_port != 0) made->address_.port = options.advertise_port;
   return made;
 }

@@ -38,7 +38,10 @@ OutLink::OutLink(CqLoop* loop, OutStreamSet* streams, Options options, Events ev
 OutLink::~OutLink() = default;
 
 void OutLink::Send(OutgoingMessage message) {
-  if (stream_ != nullptr && !stream_->closing()) return stream_->Send(std::move(message));
+  if (stream_ != nullptr && !stream_->closing()) {
+    stream_->Send(std::move(message));
+    return Tune();
+  }
   waiting_.push_back(std::move(message));
   if (!has_socket()) Dial();
 }
@@ -53,6 +56,7 @@ void OutLink::CloseIfIdle() {
 }
 
 void OutLink::OnClosed() {
+  StopTuning();
   stream_ = nullptr;
   // The next connection gets the patience of a first one: nothing says that the peer is gone.
   was_connected_ = false;
@@ -124,9 +128,11 @@ void OutLink::AttemptFailed(const absl::Status& why) {
 
 void OutLink::Connected() {
   dialing_ = false;
+  const DialTarget& target = (*options_.targets)[target_];
+  path_ = target.uri.empty() ? nullptr : options_.paths->To(target);
+  if (path_ != nullptr) path_->Adopt(socket_->fd());
   std::shared_ptr<grpc::Channel> secured;
-  if (const std::string& uri = (*options_.targets)[target_].uri;
-      options_.secured != nullptr && !uri.empty()) {
+  if (const std::string& uri = target.uri; options_.secured != nullptr && !uri.empty()) {
     // A connection that is to end with its stream must not be kept for later views.
     secured = options_.hello.closes_idle() ? options_.secured->Make(uri, options_.identity)
                                            : options_.secured->To(uri, options_.identity);
@@ -142,15 +148,75 @@ void OutLink::Connected() {
                         .closed = [this] { OnClosed(); },
                         .allowed = [this] { events_.up(); },
                         .idle = [this] { events_.idle(); },
+                        .connected = [this] { OnStreamConnected(); },
                         .gone = [loop = loop_, streams = streams_](
                                     OutStream* gone) { streams->Remove(loop, gone); }});
   if (MayShareMemory().ok()) stream->AskForRing();
+  if (path_ != nullptr && options_.paths->MayStripe(*path_)) stream->AskForStripes();
   if (absl::Status status = stream->Start(); !status.ok()) return AttemptFailed(status);
   was_connected_ = true;
   backoff_ = absl::ZeroDuration();
   stream_ = stream.get();
   streams_->Add(std::move(stream));
   for (OutgoingMessage& message : std::exchange(waiting_, {})) stream_->Send(std::move(message));
+}
+
+void OutLink::OnStreamConnected() {
+  if (path_ == nullptr) return;
+  // A large view on a local network connects too often to search for each socket.
+  const bool is_worth_search = path_->is_long() || !options_.hello.closes_idle();
+  if (options_.secured != nullptr && is_worth_search) path_->AdoptAll();
+  Tune();
+  AddStripes();
+}
+
+void OutLink::Tune() {
+  if (tune_timer_ || path_ == nullptr || !options_.paths->MayStripe(*path_)) return;
+  const bool is_under_way =
+      path_->Sample(loop_->Now(), stream_->has_backlog(), stream_->connections());
+  options_.paths->Publish(options_.worker_id, *path_);
+  AddStripes();
+  if (!is_under_way && stripe_sockets_.empty()) return;
+  tune_timer_ = loop_->After(path_->sample_interval(), [this] {
+    tune_timer_.reset();
+    Tune();
+  });
+}
+
+void OutLink::AddStripes() {
+  if (!stream_->takes_stripes()) return;
+  stream_->SetStripeChunkBytes(path_->chunk_bytes());
+  const DialTarget& target = (*options_.targets)[target_];
+  const int wanted = std::min(options_.paths->ConnectionsFor(*path_), options_.max_connections);
+  for (; tried_connections_ < wanted; ++tried_connections_) {
+    if (options_.secured != nullptr) {
+      StartStripe(Socket::Closed(target), options_.secured->Make(target.uri, options_.identity));
+    } else if (absl::StatusOr<Socket> socket = Socket::Dial(target, options_.silence);
+               socket.ok()) {
+      stripe_sockets_.push_back(*std::move(socket));
+    }
+  }
+  stripe_sockets_.remove_if([this](Socket& socket) {
+    const absl::StatusOr<bool> connected = socket.Connected();
+    if (connected.value_or(false)) {
+      path_->Adopt(socket.fd());
+      StartStripe(std::move(socket), nullptr);
+    }
+    return connected.value_or(true);
+  });
+}
+
+void OutLink::StartStripe(Socket socket, std::shared_ptr<grpc::Channel> secured) {
+  std::unique_ptr<OutStream> stripe = stream_->StartStripe(
+      std::move(socket), std::move(secured),
+      [loop = loop_, streams = streams_](OutStream* gone) { streams->Remove(loop, gone); });
+  if (stripe != nullptr) streams_->Add(std::move(stripe));
+}
+
+void OutLink::StopTuning() {
+  if (tune_timer_) loop_->CancelTimer(*std::exchange(tune_timer_, std::nullopt));
+  stripe_sockets_.clear();
+  tried_connections_ = 1;
 }
 
 void OutLink::Down(const absl::Status& why) {
@@ -161,6 +227,7 @@ void OutLink::Down(const absl::Status& why) {
 
 void OutLink::FailWaiting(const absl::Status& why) {
   StopDialing();
+  StopTuning();
   for (OutgoingMessage& message : std::exchange(waiting_, {})) {
     message.done(Annotate(why, absl::StrCat("Send of ", DescribeTag(message.tag))));
   }
@@ -202,6 +269,7 @@ std::string OutLink::Describe() const {
   // No state before the first use: readers keep the text for longer than "not used yet" is true.
   if (stream_ != nullptr) {
     absl::StrAppend(&text, ", connected");
+    if (stream_->connections() > 1) absl::StrAppend(&text, " ", stream_->connections(), " times");
   } else if (dialing_) {
     absl::StrAppend(&text, ", connecting");
   } else if (!last_error_.ok()) {

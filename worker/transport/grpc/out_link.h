@@ -9,6 +9,7 @@
 #define GOSSIPGRAD_WORKER_TRANSPORT_GRPC_OUT_LINK_H_
 
 #include <deque>
+#include <list>
 #include <optional>
 #include <set>
 #include <string>
@@ -18,6 +19,7 @@
 #include "absl/status/statusor.h"
 #include "worker/transport/grpc/out_stream.h"
 #include "worker/transport/grpc/secured_channels.h"
+#include "worker/transport/grpc/tcp_path.h"
 
 namespace gg {
 
@@ -45,6 +47,9 @@ class OutLink {
     bool shared_memory;                        // this end may use it
     std::shared_ptr<SecuredChannels> secured;  // null: the link is not
     std::string identity;                      // name in the peer's certificate
+    std::string worker_id;                     // the peer's
+    TcpPaths* paths;                           // outlives the link
+    int max_connections;
   };
   // None of them may destroy the link.
   struct Events {
@@ -82,6 +87,12 @@ class OutLink {
   absl::Status MayShareMemory() const;
   void AttemptFailed(const absl::Status& why);
   void Connected();
+  void OnStreamConnected();
+  // While a long path is in use: samples it, and gives the stream the stripes that it needs.
+  void Tune();
+  void AddStripes();
+  void StartStripe(Socket socket, std::shared_ptr<grpc::Channel> secured);
+  void StopTuning();
   void OnClosed();
   void Down(const absl::Status& why);
   void FailWaiting(const absl::Status& why);
@@ -103,6 +114,12 @@ class OutLink {
   absl::Duration backoff_;
   std::optional<Loop::TimerId> timer_;
   absl::Status last_error_;
+
+  // These belong to the present stream.
+  std::shared_ptr<TcpPath> path_;  // null on a Unix socket
+  std::optional<Loop::TimerId> tune_timer_;
+  std::list<Socket> stripe_sockets_;  // while they connect
+  int tried_connections_ = 1;         // one that fails is not tried again
 };
 
 }  // namespace gg

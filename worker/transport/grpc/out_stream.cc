@@ -39,12 +39,15 @@ class OutStream::Lease {
   uint64_t bytes() const { return message_.bytes.size(); }
   const uint8_t* data() const { return message_.bytes.data(); }
 
+  // It needs one more Finish.
+  void Hold() {
+    MutexLock lock(&lease_mu);
+    ++holders_;
+  }
+
   grpc::Slice Slice(uint64_t offset, uint64_t bytes) {
     if (bytes == 0) return grpc::Slice();
-    {
-      MutexLock lock(&lease_mu);
-      ++holders_;
-    }
+    Hold();
     // The cast drops const for gRPC's signature; nobody writes through it.
     return grpc::Slice(const_cast<uint8_t*>(data() + offset), bytes, &Lease::SliceGone, this);
   }
@@ -52,7 +55,7 @@ class OutStream::Lease {
   void Finish(absl::Status status) {
     {
       MutexLock lock(&lease_mu);
-      status_ = std::move(status);
+      status_.Update(std::move(status));
       if (--holders_ > 0) return;
     }
     Complete();
@@ -79,7 +82,7 @@ class OutStream::Lease {
   Loop* const loop_;
   OutgoingMessage message_;
   absl::Status status_;
-  int holders_ ABSL_GUARDED_BY(lease_mu) = 1;  // the stream, and every slice
+  int holders_ ABSL_GUARDED_BY(lease_mu) = 1;  // the queue, and every write and slice
 };
 
 OutStream::OutStream(CqLoop* loop, std::string peer, Socket socket,
@@ -105,6 +108,52 @@ void OutStream::AskForRing() {
   if (!socket.ok()) return;
   ring_socket_ = *std::move(socket);
   hello_.set_ring_socket(ring_socket_->name());
+}
+
+void OutStream::AskForStripes() {
+  // It only has to differ from those of the pair's earlier streams.
+  hello_.set_link_id(static_cast<uint64_t>(absl::ToUnixNanos(loop_->Now())) | 1);
+}
+
+std::unique_ptr<OutStream> OutStream::StartStripe(Socket socket,
+                                                  std::shared_ptr<grpc::Channel> secured,
+                                                  absl::AnyInvocable<void(OutStream*)> gone) {
+  gossipgrad::v1::Hello hello = hello_;
+  hello.set_is_stripe(true);
+  hello.clear_closes_idle();
+  Events events;
+  events.gone = std::move(gone);
+  auto stripe = std::make_unique<OutStream>(loop_, peer_, std::move(socket), std::move(secured),
+                                            std::move(hello), chunk_bytes_, std::move(events));
+  if (!stripe->Start().ok()) return nullptr;
+  stripe->leader_ = this;
+  stripes_.push_back(stripe.get());
+  return stripe;
+}
+
+int OutStream::connections() const {
+  return 1 + static_cast<int>(std::ranges::count(stripes_, true, &OutStream::is_accepted_));
+}
+
+void OutStream::OnAccepted() {
+  if (hello_.link_id() == 0 || std::exchange(is_accepted_, true) || detached_) return;
+  (leader_ != nullptr ? leader_ : this)->events_.connected();
+}
+
+void OutStream::OnStripeFinished(OutStream* stripe, const absl::Status& why) {
+  std::erase(stripes_, stripe);
+  if (why.ok() || !stripe->is_accepted_) return;
+  refusal_.Update(why);
+  Abort();
+}
+
+void OutStream::DropStripes(const absl::Status& why) {
+  for (OutStream* const stripe : std::exchange(stripes_, {})) {
+    stripe->leader_ = nullptr;
+    stripe->detached_ = true;
+    stripe->FailMessages(why);
+    stripe->Abort();
+  }
 }
 
 absl::Status OutStream::Start() {
@@ -133,12 +182,16 @@ void OutStream::OnStarted(bool ok) {
     writing_ = true;
     ++operations_;
     call_->Write(EncodeHello(hello_), &write_event_);
+    if (!detached_ && !hello_.is_stripe()) events_.connected();
   }
 }
 
 void OutStream::Send(OutgoingMessage message) {
   messages_.push_back(Lease::Make(loop_, std::move(message)));
   if (started_ && !writing_) WriteNext();
+  for (OutStream* const stripe : stripes_) {
+    if (stripe->is_accepted_ && !stripe->writing_) stripe->WriteNext();
+  }
 }
 
 void OutStream::CloseIdle() {
@@ -153,21 +206,27 @@ void OutStream::OnNothingToWrite() {
   if (!closing_ || std::exchange(idle_written_, true)) return;
   writing_ = true;
   ++operations_;
-  call_->Write(EncodeIdle(), &write_event_);
+  call_->Write(EncodeIdle(NextSequence()), &write_event_);
 }
 
 void OutStream::WriteNext() {
   if (write_failed_ || finishing_ || half_closed_) return;
-  if (messages_.empty()) return OnNothingToWrite();
-  Lease& lease = *messages_.front();
+  OutStream& leader = leader_ != nullptr && is_accepted_ ? *leader_ : *this;
+  if (leader.messages_.empty()) return OnNothingToWrite();
+  WriteChunkOf(leader);
+}
+
+void OutStream::WriteChunkOf(OutStream& leader) {
+  Lease& lease = *leader.messages_.front();
   FrameHeader header;
   header.channel = static_cast<uint64_t>(lease.tag().channel);
   header.step = lease.tag().step;
   header.block = lease.tag().block;
   header.message_bytes = lease.bytes();
-  header.offset = offset_;
-  const uint8_t* const data = lease.data() + offset_;
-  const uint64_t bytes = std::min(chunk_bytes_, lease.bytes() - offset_);
+  header.offset = leader.offset_;
+  const uint8_t* const data = lease.data() + header.offset;
+  const uint64_t bytes =
+      std::min({chunk_bytes_, leader.stripe_chunk_bytes_, lease.bytes() - header.offset});
   grpc::Slice chunk;
   if (ring_ != nullptr && lease.bytes() >= kMinRingMessageBytes) {
     header.ring_bytes = std::min(bytes, ring_->max_chunk_bytes());
@@ -178,11 +237,18 @@ void OutStream::WriteNext() {
   } else {
     header.chunk_bytes = bytes;
     header.checksum = ChunkChecksum(data, bytes);
-    chunk = lease.Slice(offset_, bytes);
+    chunk = lease.Slice(header.offset, bytes);
   }
+  header.sequence = leader.NextSequence();
   const grpc::ByteBuffer frame = EncodeChunk(header, chunk);
-  offset_ += header.payload_bytes();
-  in_message_ = true;
+  written_ = &lease;
+  leader.offset_ += header.payload_bytes();
+  if (leader.offset_ < lease.bytes()) {
+    lease.Hold();
+  } else {  // This write takes over the queue's hold.
+    leader.messages_.pop_front();
+    leader.offset_ = 0;
+  }
   writing_ = true;
   ++operations_;
   call_->Write(frame, &write_event_);
@@ -193,13 +259,7 @@ void OutStream::OnWritten(bool ok) {
   writing_ = false;
   write_failed_ |= !ok;  // Read and then Finish say why
   if (!ok || finishing_ || half_closed_) return MaybeGone();
-  if (in_message_ && offset_ == messages_.front()->bytes()) {
-    Lease* lease = messages_.front();
-    messages_.pop_front();
-    offset_ = 0;
-    in_message_ = false;
-    lease->Finish(absl::OkStatus());
-  }
+  if (written_ != nullptr) std::exchange(written_, nullptr)->Finish(absl::OkStatus());
   WriteNext();
 }
 
@@ -216,7 +276,8 @@ void OutStream::OnRead(bool ok) {
     ok = answer.ParseFromZeroCopyStream(&reader);
   }
   if (!ok) return FinishCall();
-  if (!answer.has_ring() && answer.idle() == gossipgrad::v1::IDLE_UPDATE_UNSPECIFIED) {
+  if (!answer.has_ring() && !answer.takes_stripes() &&
+      answer.idle() == gossipgrad::v1::IDLE_UPDATE_UNSPECIFIED) {
     refusal_ =
         absl::UnavailableError(absl::StrCat("the peer closed the stream: ", answer.reason()));
     return FinishCall();
@@ -228,6 +289,7 @@ void OutStream::OnRead(bool ok) {
     return FinishCall();
   }
   OnIdleUpdate(answer.idle());
+  if (answer.takes_stripes()) OnAccepted();
   ReadNext();
   if (!writing_) WriteNext();
 }
@@ -260,35 +322,40 @@ void OutStream::FinishCall() {
 void OutStream::OnFinished(bool) {
   --operations_;
   finished_ = true;
-  if (idle_written_ && refusal_.ok() && final_status_.ok()) {
-    socket_.Shutdown();
-    if (!detached_) events_.closed();
-    return MaybeGone();
-  }
-  absl::Status why = refusal_;
-  if (why.ok()) {
-    why = absl::UnavailableError(absl::StrCat(
+  const bool is_idle = (leader_ != nullptr ? leader_ : this)->idle_written_ && final_status_.ok();
+  absl::Status cause = refusal_;
+  if (cause.ok() && !is_idle) {
+    cause = absl::UnavailableError(absl::StrCat(
         "the connection (", target(), ") broke: ",
         final_status_.ok() ? "the peer ended the stream" : final_status_.error_message()));
   }
-  why = Annotate(why, peer_);
+  const absl::Status why = Annotate(cause, peer_);
+  DropStripes(why);
   FailMessages(why);
   socket_.Shutdown();
-  if (!detached_) events_.broken(why);
+  if (leader_ != nullptr) {
+    std::exchange(leader_, nullptr)->OnStripeFinished(this, cause);
+  } else if (!detached_) {
+    why.ok() ? events_.closed() : events_.broken(why);
+  }
   MaybeGone();
 }
 
 void OutStream::FailMessages(const absl::Status& why) {
+  if (written_ != nullptr) messages_.push_front(std::exchange(written_, nullptr));
   for (Lease* lease : std::exchange(messages_, {})) {
     lease->Finish(Annotate(why, absl::StrCat("Send of ", DescribeTag(lease->tag()))));
   }
   offset_ = 0;
-  in_message_ = false;
 }
 
 void OutStream::Detach(const absl::Status& why) {
   detached_ = true;
-  const bool cut = in_message_;
+  bool cut = offset_ > 0 || written_ != nullptr;
+  for (OutStream* const stripe : stripes_) {
+    cut |= stripe->written_ != nullptr;
+    stripe->Detach(why);
+  }
   FailMessages(why);
   if (cut || !started_) return Abort();
   CloseWhenIdle();
@@ -303,6 +370,7 @@ void OutStream::CloseWhenIdle() {
 }
 
 void OutStream::Abort() {
+  for (OutStream* const stripe : stripes_) stripe->Abort();
   context_.TryCancel();
   socket_.Shutdown();
 }

@@ -4,6 +4,10 @@
 // that stay where they are or, towards the same host, are copied into a shared ring. It lives from a
 // connected Socket until gRPC has returned every operation, which may be after its owner let go.
 //
+// On a long path the stream leads stripes: further streams, each on a connection of its own.
+// Whichever is free writes the leader's next chunk, with a sequence number. If one that may have
+// carried a chunk breaks, all do.
+//
 // Thread-safety: the loop's thread only.
 #ifndef GOSSIPGRAD_WORKER_TRANSPORT_GRPC_OUT_STREAM_H_
 #define GOSSIPGRAD_WORKER_TRANSPORT_GRPC_OUT_STREAM_H_
@@ -15,6 +19,7 @@
 #include <deque>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
@@ -36,6 +41,8 @@ class OutStream {
   struct Events {
     absl::AnyInvocable<void(const absl::Status&)> broken;
     absl::AnyInvocable<void()> closed, allowed, idle;
+    // The stream has a connection, or the peer has accepted stripes or one of them.
+    absl::AnyInvocable<void()> connected;
     absl::AnyInvocable<void(OutStream*)> gone;
   };
   // `peer` is what errors call the peer. `secured` is a connection with TLS, which gRPC makes by itself only: `socket` has shown that
@@ -47,15 +54,27 @@ class OutStream {
 
   // Before Start. Until the peer has answered, and if it has no ring, all chunks go in frames.
   void AskForRing();
+  // Before Start. A peer of an earlier release never answers.
+  void AskForStripes();
   // An error: the connection was lost at once; neither event will run.
   absl::Status Start();
   void Send(OutgoingMessage message);
+  bool has_backlog() const { return !messages_.empty() || written_ != nullptr; }
+
+  bool takes_stripes() const { return is_accepted_ && !closing_; }
+  // Only if takes_stripes(). The arguments are as for a stream. The caller owns the result until it is
+  // gone; it is null if the connection was lost at once.
+  std::unique_ptr<OutStream> StartStripe(Socket socket, std::shared_ptr<grpc::Channel> secured,
+                                         absl::AnyInvocable<void(OutStream*)> gone);
+  void SetStripeChunkBytes(uint64_t bytes) { stripe_chunk_bytes_ = bytes; }
+  int connections() const;  // that carry chunks
+
   // Ends the stream so that the peer reads all of it and takes nobody for lost. Only if
   // may_close_now(); no Send may follow.
   void CloseIdle();
   bool closing() const { return closing_; }
   bool may_close() const { return close_allowed_ && !closing_; }
-  bool may_close_now() const { return may_close() && messages_.empty(); }
+  bool may_close_now() const { return may_close() && !has_backlog(); }
   // Lets go: messages not wholly written end with `why`. What was written still reaches the peer,
   // unless a message was cut: then the connection is dropped.
   void Detach(const absl::Status& why);
@@ -76,7 +95,12 @@ class OutStream {
   // An error ends the stream.
   absl::Status OnRingUpdate(const gossipgrad::v1::RingUpdate& update);
   void OnIdleUpdate(gossipgrad::v1::IdleUpdate update);
+  void OnAccepted();
+  void OnStripeFinished(OutStream* stripe, const absl::Status& why);
+  void DropStripes(const absl::Status& why);
+  uint64_t NextSequence() { return hello_.link_id() != 0 ? ++sequence_ : 0; }
   void WriteNext();
+  void WriteChunkOf(OutStream& leader);
   void OnNothingToWrite();
   void CloseWhenIdle();
   void FinishCall();
@@ -103,9 +127,15 @@ class OutStream {
   std::unique_ptr<SharedRing> ring_;
   absl::Status ring_status_;
 
+  OutStream* leader_ = nullptr;  // of a stripe, until either has finished
+  std::vector<OutStream*> stripes_;
+  bool is_accepted_ = false;  // the peer has answered Hello.link_id
+  uint64_t sequence_ = 0;     // of the link's last frame
+  uint64_t stripe_chunk_bytes_ = kMaxFrameChunkBytes;
+
   std::deque<Lease*> messages_;  // the first is being written
   uint64_t offset_ = 0;          // bytes of the first that have been handed to gRPC
-  bool in_message_ = false;      // something of the first has been handed to gRPC
+  Lease* written_ = nullptr;     // the message of the chunk that this stream is writing
   bool started_ = false, writing_ = false, write_failed_ = false, finishing_ = false;
   bool detached_ = false, half_closed_ = false, finished_ = false;
   bool close_allowed_ = false, close_wanted_ = false;  // by the peer

@@ -21,21 +21,17 @@ namespace {
 constexpr int kKeepAliveProbes = 6;
 constexpr int kUnixBufferBytes = 512 << 10;  // as much of it as the system allows
 
-void SetOption(int fd, int level, int option, int value) {
-  // Best effort: the connection works without.
-  (void)setsockopt(fd, level, option, &value, sizeof(value));
-}
-
 // A host that vanished without a word is noticed by the kernel's own probes, which a stopped process still answers. There are none
 // while something has been sent that is not acknowledged: that has a limit of its own, by default a quarter of an hour.
 void LimitSilence(int fd, absl::Duration silence) {
   const int seconds = std::max(1, static_cast<int>(absl::ToInt64Seconds(silence)));
   const int interval = std::max(1, seconds / (kKeepAliveProbes + 3));
-  SetOption(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
-  SetOption(fd, IPPROTO_TCP, TCP_KEEPIDLE, std::max(1, seconds - kKeepAliveProbes * interval));
-  SetOption(fd, IPPROTO_TCP, TCP_KEEPINTVL, interval);
-  SetOption(fd, IPPROTO_TCP, TCP_KEEPCNT, kKeepAliveProbes);
-  SetOption(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, 1000 * seconds);
+  SetSocketOption(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
+  SetSocketOption(fd, IPPROTO_TCP, TCP_KEEPIDLE,
+                  std::max(1, seconds - kKeepAliveProbes * interval));
+  SetSocketOption(fd, IPPROTO_TCP, TCP_KEEPINTVL, interval);
+  SetSocketOption(fd, IPPROTO_TCP, TCP_KEEPCNT, kKeepAliveProbes);
+  SetSocketOption(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, 1000 * seconds);
 }
 
 }  // namespace
@@ -50,9 +46,9 @@ absl::StatusOr<Socket> Socket::Dial(const DialTarget& target, absl::Duration sil
                 target.text);
   if (socket.fd_ < 0) return socket.Error(errno, "cannot make a socket for");
   if (target.address.ss_family == AF_UNIX) {
-    SetOption(socket.fd_, SOL_SOCKET, SO_SNDBUF, kUnixBufferBytes);
+    SetSocketOption(socket.fd_, SOL_SOCKET, SO_SNDBUF, kUnixBufferBytes);
   } else {
-    SetOption(socket.fd_, IPPROTO_TCP, TCP_NODELAY, 1);
+    SetSocketOption(socket.fd_, IPPROTO_TCP, TCP_NODELAY, 1);
     LimitSilence(socket.fd_, silence);
   }
   if (connect(socket.fd_, reinterpret_cast<const sockaddr*>(&target.address), target.length) != 0 &&
@@ -91,6 +87,10 @@ void Socket::Shutdown() {
 
 void Socket::Close() {
   if (fd_ >= 0) close(std::exchange(fd_, -1));
+}
+
+void SetSocketOption(int fd, int level, int option, int value) {
+  (void)setsockopt(fd, level, option, &value, sizeof(value));
 }
 
 bool IsOfSameUser(int fd) {

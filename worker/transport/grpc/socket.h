@@ -17,11 +17,17 @@ namespace gg {
 // Whether the process at the other end of a Unix socket is one of this process's user.
 bool IsOfSameUser(int fd);
 
+// Best effort: the connection works without.
+void SetSocketOption(int fd, int level, int option, int value);
+
 class Socket {
  public:
   // Begins to connect. kUnavailable names the target and the system's reason; kNotFound: nobody listens there. The connection
   // breaks when the other host's kernel has not answered for `silence`, whether there was something to send or not.
   static absl::StatusOr<Socket> Dial(const DialTarget& target, absl::Duration silence);
+  // Only names the target, for a connection that gRPC makes.
+  static Socket Closed(const DialTarget& target) { return Socket(-1, target.text); }
+
   Socket(Socket&& other) noexcept;
   Socket& operator=(Socket&&) = delete;
   ~Socket();
@@ -29,6 +35,7 @@ class Socket {
   // True: connected. False: not yet, ask again. Errors as Dial.
   absl::StatusOr<bool> Connected();
   const std::string& target() const { return target_; }
+  int fd() const { return fd_; }  // negative once it is closed
   // A second descriptor of the same connection, for an owner that closes it.
   absl::StatusOr<int> Duplicate() const;
   void Shutdown();

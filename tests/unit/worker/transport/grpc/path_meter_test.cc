@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "worker/transport/grpc/path_meter.h"
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+
+namespace gg {
+namespace {
+
+constexpr PathSample kBusyPath = {.elapsed = absl::Milliseconds(100),
+                                  .round_trip = absl::Milliseconds(60),
+                                  .busy_round_trip = absl::Milliseconds(62),
+                                  .delivered_bytes = 125'000,
+                                  .is_backlogged = true};
+
+void ExpectVerdict(const PathSample& sample, int connections, const char* words) {
+  PathMeter meter;
+  for (int i = 0; i < 100; ++i) meter.Add(sample);
+  EXPECT_EQ(meter.wanted_connections(), connections) << words;
+  EXPECT_THAT(meter.Report().value().Text(), ::testing::HasSubstr(words));
+}
+
+TEST(PathMeter, TellsDelayLossAndBandwidthApart) {
+  PathSample sample = kBusyPath;
+  ExpectVerdict(sample, 4, "tcp_slow_start_after_idle");
+  sample.retransmitted_bytes = 125;
+  ExpectVerdict(sample, 4,
+                "60 ms, loss 0.10%, 10.0 Mbit/s on 1 connection without BBR, limited by loss");
+  sample.has_bbr = true;
+  ExpectVerdict(sample, 1, "limited by bandwidth");
+  sample.is_dry = true;
+  ExpectVerdict(sample, 2, "limited by the workers");
+  sample.send_buffer_share = 0.5;
+  ExpectVerdict(sample, 2, "tcp_wmem");
+  sample.receive_buffer_share = 0.5;
+  ExpectVerdict(sample, 2, "tcp_rmem");
+  sample.busy_round_trip = absl::Milliseconds(100);
+  ExpectVerdict(sample, 1, "limited by bandwidth");
+  sample.is_backlogged = false;
+  ExpectVerdict(sample, 1, "only the delay counts");
+}
+
+TEST(PathMeter, LearnsNothingFromADeadLink) {
+  PathSample sample = kBusyPath;
+  sample.delivered_bytes = 0;
+  PathMeter meter;
+  for (int i = 0; i < 200; ++i) meter.Add(sample);
+  EXPECT_EQ(meter.wanted_connections(), 1);
+  EXPECT_FALSE(meter.Report().has_value());
+}
+
+}  // namespace
+
+}  // namespace gg
