@@ -1,16 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/ddp/ddp_run.h"
 
+#include <unistd.h>
+
 #include <algorithm>
+#include <fstream>
 #include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "core/incident.h"
+#include "core/rdma_offer.h"
 #include "core/status.h"
 #include "proto/codec/view_codec.h"
 #include "worker/ddp/checkpoint_keeper.h"
 #include "worker/ddp/ddp_reports.h"
+#include "worker/ddp/lane_relay.h"
 #include "worker/ddp/port_check.h"
 #include "worker/ddp/process_group.h"
 #include "worker/ddp/program_stop.h"
@@ -49,14 +54,30 @@ absl::Duration SecondsIn(const nlohmann::json& keys, const char* key) {
   return absl::Seconds(found != keys.end() && found->is_number() ? found->get<double>() : 0);
 }
 
+// A wrapper may run the program as another user than the worker.
+uid_t UserOfProcess(int pid) {
+  std::ifstream status(absl::StrCat("/proc/", pid, "/status"));
+  for (std::string key; status >> key; std::getline(status, key)) {
+    uid_t real = 0;
+    uid_t effective = 0;
+    if (key == "Uid:" && status >> real >> effective) return effective;
+  }
+  return geteuid();
+}
+
 class DdpRun {
  public:
   explicit DdpRun(const DdpRequest& request) : job_(request) {}
 
   absl::Status Run(const DdpHost& host) {
     GG_RETURN_IF_ERROR(Start(host));
-    GG_RETURN_IF_ERROR(EndProgram(host, Serve()));
+    const absl::Status served = Serve(host);
+    if (lanes_ != nullptr) lanes_->Finish();
+    GG_RETURN_IF_ERROR(EndProgram(host, served));
     phases_.Stop();
+    if (lanes_ != nullptr)
+      GG_RETURN_IF_ERROR(lanes_->AwaitDelivery([this] { return job_.orders.stop(); }));
+    CountLanes();
     TrainingResult result;
     result.steps = result.samples = steps_;
     result.parameter_count = parameters_;
@@ -175,16 +196,20 @@ class DdpRun {
     return absl::OkStatus();
   }
 
-  absl::Status Serve() {
-    GG_RETURN_IF_ERROR(script_->Greet(
-        {{"ddp", true}, {"reports", true}, {"traits", job_.spec.script.mismatch != "ignore"}}));
+  absl::Status Serve(const DdpHost& host) {
+    GG_RETURN_IF_ERROR(script_->Greet({{"ddp", true},
+                                       {"reports", true},
+                                       {"lanes", true},
+                                       {"traits", job_.spec.script.mismatch != "ignore"}}));
     for (;;) {
       GG_ASSIGN_OR_RETURN(ScriptFrame request, script_->NextFrame());
       for (const std::string& warning : script_->TakeWarnings())
         ReportIncident(job_, IncidentKind::kScript, warning);
       if (request.op == "finish") return absl::OkStatus();
-      if (const absl::StatusOr<int> descriptor = Handle(request); descriptor.ok()) {
-        GG_RETURN_IF_ERROR(script_->Answer({"ok", {{"rank", here().rank}}}, *descriptor));
+      ScriptFrame answer{"ok", {{"rank", here().rank}}};
+      if (const absl::StatusOr<int> descriptor = Handle(host, request, answer.keys);
+          descriptor.ok()) {
+        GG_RETURN_IF_ERROR(script_->Answer(answer, *descriptor));
       } else {
         GG_RETURN_IF_ERROR(Supervise());
         GG_RETURN_IF_ERROR(script_->Answer(AloneAnswer(descriptor.status().message())));
@@ -193,8 +218,10 @@ class DdpRun {
   }
 
   // Returns the file descriptor that goes with the answer, or -1.
-  absl::StatusOr<int> Handle(const ScriptFrame& request) {
+  absl::StatusOr<int> Handle(const DdpHost& host, const ScriptFrame& request,
+                             nlohmann::json& answer) {
     if (request.op == "next") {
+      if (host.on_site && request.keys.contains("site")) host.on_site(TextIn(request.keys, "site"));
       CountStep(request.keys);
     } else if (request.op == "start") {
       OnStart(request.keys);
@@ -203,6 +230,10 @@ class DdpRun {
     } else if (request.op == "describe") {
       description_ = ParseDescription(request.keys);
       ReportPrepared();
+    } else if (request.op == "listen") {
+      GG_RETURN_IF_ERROR(Listen(SecondsIn(request.keys, "deadline")));
+      answer["address"] = lanes_->address();
+      answer["encrypted"] = host.has_tls && !MayUseRdma();
     } else if (request.op == "map" && relay_.has_value()) {
       return relay_->Map(CountIn(request.keys, "bytes"));
     } else if (request.op == "relay" && relay_.has_value()) {
@@ -215,6 +246,28 @@ class DdpRun {
     return -1;
   }
 
+  absl::Status Listen(absl::Duration timeout) {
+    if (here().group == nullptr)
+      return absl::FailedPreconditionError("a job of one worker has no lanes");
+    CountLanes();
+    lanes_ = nullptr;
+    ++lane_generation_;
+    if (timeout <= absl::ZeroDuration())
+      return ProtocolViolation("`listen` needs a deadline above 0");
+    GG_ASSIGN_OR_RETURN(lanes_, LaneRelay::Listen(*here().group, {lane_generation_, timeout,
+                                                                  UserOfProcess(process_->pid())}));
+    return absl::OkStatus();
+  }
+
+  // A pair that has fallen back from RDMA may return to it.
+  bool MayUseRdma() {
+    const auto has_rdma = [](const Member& member) {
+      return !ParseRdmaOffer(member.rdma).link.empty();
+    };
+    return job_.spec.workers.transport != "grpc" && parts_.transports.rdma != nullptr &&
+           std::ranges::count_if(here().view.members, has_rdma) > 1;
+  }
+
   absl::Status Relay(uint64_t bytes, absl::Duration timeout) {
     const auto may_continue = [this] {
       const bool is_in_vain = keeper_.has_value() && keeper_->HasFailedMember();
@@ -223,23 +276,36 @@ class DdpRun {
     };
     GG_RETURN_IF_ERROR(relay_->AllToAll(bytes, timeout, may_continue));
     for (Rank peer = 0; peer < here().view.size(); ++peer) {
-      if (peer == here().rank) continue;
-      const absl::string_view path = here().group->WayTo(peer);
-      CountMessages(path.empty() ? parts_.transports.plain->name() : path, 1, bytes);
+      if (peer != here().rank) CountMessages(TransportTo(peer), 1, bytes);
     }
     return absl::OkStatus();
   }
 
   // A member receives as much as it sends.
   void CountMessages(absl::string_view transport, uint64_t messages, uint64_t bytes) {
-    totals_.messages_sent += messages;
-    totals_.bytes_sent += bytes;
-    for (const char* direction : {"sent", "received"}) {
-      parts_.metrics->Add(CounterId::kGossipMessages, static_cast<double>(messages),
-                          {direction, transport});
-      parts_.metrics->Add(CounterId::kGossipBytes, static_cast<double>(bytes),
-                          {direction, transport});
-    }
+    Count(transport, {messages, bytes, messages, bytes});
+  }
+
+  void CountLanes() {
+    if (lanes_ == nullptr) return;
+    for (const auto& [peer, traffic] : lanes_->TakeTraffic()) Count(TransportTo(peer), traffic);
+  }
+
+  void Count(absl::string_view transport, const PeerStats& traffic) {
+    totals_.messages_sent += traffic.sent_messages;
+    totals_.bytes_sent += traffic.sent_bytes;
+    const auto add = [&](CounterId id, const char* direction, uint64_t amount) {
+      parts_.metrics->Add(id, static_cast<double>(amount), {direction, transport});
+    };
+    add(CounterId::kGossipMessages, "sent", traffic.sent_messages);
+    add(CounterId::kGossipBytes, "sent", traffic.sent_bytes);
+    add(CounterId::kGossipMessages, "received", traffic.received_messages);
+    add(CounterId::kGossipBytes, "received", traffic.received_bytes);
+  }
+
+  absl::string_view TransportTo(Rank peer) {
+    const absl::string_view path = here().group->WayTo(peer);
+    return path.empty() ? parts_.transports.plain->name() : path;
   }
 
   void OnStart(const nlohmann::json& keys) {
@@ -292,6 +358,7 @@ class DdpRun {
     }
     if (const uint64_t messages = CountIn(keys, "messages"); messages > 0)
       CountMessages("torch", messages, CountIn(keys, "bytes"));
+    CountLanes();
     if (totals_.messages_sent > std::exchange(counted_messages_, totals_.messages_sent))
       ++totals_.exchanges_done;
     const bool is_first = !std::exchange(has_stepped_, true);
@@ -338,7 +405,9 @@ class DdpRun {
 
   const DdpRequest& job_;
   const JobParts& parts_ = job_.parts;
-  std::optional<DdpRelay> relay_;  // None in a job of one worker.
+  std::optional<DdpRelay> relay_;     // None in a job of one worker.
+  std::unique_ptr<LaneRelay> lanes_;  // Null until the program asks for it.
+  uint64_t lane_generation_ = 0;
   std::optional<CheckpointKeeper> keeper_;
   std::optional<StallWatch> stall_;
   std::optional<ProgramStop> stop_;

@@ -38,6 +38,9 @@ struct DdpHost {
   std::function<absl::Status(const GatherTexts&)> upload_shard = nullptr;
   bool names_interface = false;  // The user has chosen the network for torch's collectives.
   bool has_own_group = false;    // The program runs already, and its ranks have met.
+  bool has_tls = false;          // The plain transport encrypts what it sends to other machines.
+  // If set, it takes the name of the site that the program has measured.
+  std::function<void(const std::string&)> on_site = nullptr;
 };
 
 // OK: the program has ended well, and the coordinator was told. kFailedPrecondition or

@@ -103,6 +103,8 @@ class Daemons:
         GOSSIPGRAD_WORKER_FLAGS overrides the `defaults`. Raises LaunchError or OSError.
         """
         arguments = ["--coordinator", self.cluster.address, *self.cluster.daemon_flags("worker")]
+        if self._in_background:
+            defaults = {"--coordinator-timeout-seconds": str(_BACKGROUND_LEASE_SECONDS), **defaults}
         arguments += [*worker_flags(ip, defaults), *flags]
         if rank is not None:
             arguments += ["--topology", f"launcher-rank={rank}"]

@@ -50,7 +50,7 @@ constexpr char kScriptGpus[] = "CUDA_VISIBLE_DEVICES";
 constexpr int kChildSocket = 3, kChildReport = 4, kChildControl = 5, kChildDescriptors = 6;
 
 bool IsWorkersOwn(absl::string_view name) {
-  if (name == "GOSSIPGRAD_LOCAL_RANK") return false;
+  if (name == "GOSSIPGRAD_LOCAL_RANK" || name == "GOSSIPGRAD_SITE") return false;
   constexpr absl::string_view kPrefixes[] = {
       "GOSSIPGRAD_",   "GG_",        "GRPC_",        "OMP_WAIT_POLICY",
       "OMP_PROC_BIND", "OMP_PLACES", "KMP_AFFINITY", "GOMP_CPU_AFFINITY"};
