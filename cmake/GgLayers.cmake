@@ -83,7 +83,7 @@ gg_layer(worker/script       core core/spec core/metrics kernels model worker/ar
                              worker/script/link worker/script/process worker/script/protocol worker/script/replica worker/script/collectives worker/script/samples)
 gg_layer(worker/ddp          core core/spec files model platform kernels proto proto/codec worker/transport worker/exchange worker/elastic worker/train worker/job worker/script worker/script/link worker/script/process worker/script/protocol worker/script/replica)
 gg_layer(worker/daemon/self_test core platform kernels kernels/check kernels/registry telemetry worker/transport worker/transport/grpc)
-gg_layer(worker/daemon       worker/daemon/self_test files model worker/checkpoint core core/spec core/metrics platform platform/flags kernels kernels/registry telemetry telemetry/grpc proto proto/codec rdma rdma/check security security/grpc worker/transport worker/transport/grpc worker/transport/verbs worker/control worker/job worker/engine worker/ddp worker/script worker/script/process worker/data/formats/registry)
+gg_layer(worker/daemon       worker/daemon/self_test files model worker/checkpoint core core/spec core/schedule core/metrics platform platform/flags kernels kernels/registry telemetry telemetry/grpc proto proto/codec rdma rdma/check security security/grpc worker/transport worker/transport/grpc worker/transport/verbs worker/control worker/job worker/engine worker/ddp worker/script worker/script/process worker/data/formats/registry)
 gg_layer(coordinator/state   core core/spec core/schedule)
 gg_layer(coordinator/history core coordinator/state coordinator/store proto proto/codec)
 gg_layer(coordinator/store   core core/spec coordinator/state proto proto/codec)

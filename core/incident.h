@@ -13,7 +13,7 @@ enum class IncidentKind {
   kLate, kLost, kCorrupt, kNonFinite, kNorm, kStale, kQuarantine, kDiverged, kMerged,
   kInterrupted, kResumed, kGroups, kResized, kResumeChanged, kCheckpoint, kModel, kBadRecord,
   kData, kRdmaLost, kRdmaBack, kRdmaPortLost, kRdmaPortBack, kUnmet, kLockStep, kScript, kUpload,
-  kRanks, kUnconfirmed, kNoStep, kStalled, kNeverSaved, kUnknown
+  kRanks, kUnconfirmed, kNoStep, kStalled, kNeverSaved, kLink, kUnknown
 };
 // clang-format on
 
@@ -56,6 +56,7 @@ inline constexpr IncidentRow kIncidentRows[] = {
     {IncidentKind::kNoStep, "no-step", "NoStep", false},
     {IncidentKind::kStalled, "stalled", "Stalled"},
     {IncidentKind::kNeverSaved, "never-saved", "NeverSaved"},
+    {IncidentKind::kLink, "link", "LinkMeasured", false},
 };
 
 inline IncidentRow IncidentOf(IncidentKind kind) {

@@ -14,6 +14,7 @@
 #include "ggctl/output/format.h"
 #include "ggctl/output/tables.h"
 #include "platform/host.h"
+#include "proto/codec/link_notes.h"
 #include "proto/codec/version.h"
 
 namespace gg {
@@ -49,6 +50,28 @@ Check Unreached(v1::ReachOutcome outcome, const std::string& detail, const std::
   return {"reach", Verdict::kFailed,
           absl::StrCat(who, " cannot reach ", peer.worker_id(), " at ", at, ": ", advice.cause),
           advice.remedy};
+}
+
+// Lists the long links that were measured: by the probe, or by the job of a busy worker.
+std::vector<Check> LongLinks(const v1::ProbeWorkersResponse& workers) {
+  std::vector<Check> checks;
+  for (const v1::ProbedWorker& worker : workers.workers()) {
+    absl::string_view note = LinkNoteIn(worker.status().transport());
+    std::string to;
+    for (const v1::ProbedPeer& peer : worker.peers()) {
+      if (LinkNoteIn(peer.reach().detail()).empty()) continue;
+      note = LinkNoteIn(peer.reach().detail());
+      to = absl::StrCat("to ", peer.worker_id(), ", ");
+    }
+    if (!note.empty())
+      checks.push_back(Fine("link", absl::StrCat(worker.status().worker_id(), " ", to, note)));
+  }
+  if (checks.size() > kMostProblemsShown) {
+    const size_t more = checks.size() - kMostProblemsShown;
+    checks.resize(kMostProblemsShown);
+    checks.push_back(Fine("link", absl::StrCat("... and ", more, " more")));
+  }
+  return checks;
 }
 
 }  // namespace
@@ -291,6 +314,7 @@ std::vector<Check> CheckCluster(const ClusterFacts& facts) {
   const std::vector<Check> reach = CheckReach(*facts.workers);
   checks.insert(checks.end(), reach.begin(), reach.end());
   checks.push_back(CheckPathMtu(*facts.workers));
+  for (Check& link : LongLinks(*facts.workers)) checks.push_back(std::move(link));
   return checks;
 }
 

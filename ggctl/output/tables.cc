@@ -18,6 +18,7 @@
 #include "ggctl/output/views/ddp_job.h"
 #include "ggctl/output/views/job_workers.h"
 #include "ggctl/output/views/script_job.h"
+#include "proto/codec/link_notes.h"
 #include "proto/json/brief_job.h"
 
 namespace gg {
@@ -185,7 +186,8 @@ Rows WorkerTable(const std::vector<v1::WorkerStatus>& workers, bool wide) {
       row.insert(row.end(),
                  {Percent(ExposedRatio(w)), Percent(w.ring_wait_ratio()),
                   absl::StrCat(w.skipped_exchanges()), w.host(), Topology(w), absl::StrCat(w.pid()),
-                  ShortAddress(w.address()), OneWord(w.transport()), Rdma(w), OneWord(w.device())});
+                  ShortAddress(w.address()), OneWord(std::string(WithoutLinkNotes(w.transport()))),
+                  Rdma(w), OneWord(w.device())});
     }
     row.push_back(Age(w.has_last_heartbeat(), w.last_heartbeat()));
     if (scripts) row.emplace_back(w.runs_scripts() ? "yes" : "no");
@@ -217,7 +219,7 @@ Rows MemberTable(const v1::Job& job, bool wide) {
                                     Percent(ExposedRatio(w)),
                                     Percent(w.ring_wait_ratio()),
                                     absl::StrCat(w.skipped_exchanges()),
-                                    OneWord(w.transport())};
+                                    OneWord(std::string(WithoutLinkNotes(w.transport())))};
     if (wide) {
       row.insert(row.end(),
                  {RunsDdp(job) ? "" : absl::StrFormat("%.1f", w.epoch()), w.host(), Topology(w),

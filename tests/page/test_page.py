@@ -62,6 +62,15 @@ class Views(PageTest):
         expect(page.locator(".progress").get_by_text("Round").first).to_be_visible()
         expect(page.locator(".choice").filter(has_text="step")).to_contain_text("round")
 
+    def test_sites_and_measured_links_are_shown(self):
+        first, second = self.cluster.add_job("far", like=JOB)["status"]["workers"][:2]
+        first["transport"] = "grpc over tcp; site: east; link: to b, round trip 60 ms"
+        second["topology"] = {"site": "west"}
+        page = self.open_job("far")
+        expect(page.get_by_role("region", name="Long links").locator("td")).to_have_text(["east", "to b, round trip 60 ms"])
+        for text in ("east", "west", "grpc over tcp"):
+            expect(page.get_by_role("region", name="Workers of this job").get_by_text(text, exact=True)).to_be_visible()
+
     def test_a_ddp_job_shows_only_what_is_known(self):
         job = self.cluster.add_job("plain", like=JOB)
         job["spec"] = {"script": {"command": ["python", "train.py"], "ddp": True}, "workers": job["spec"]["workers"]}

@@ -11,6 +11,7 @@ import {JobLog} from './job_log.js';
 import {Settings} from './job_settings.js';
 import {countMembers, isOver, percentDone} from './job_state.js';
 import {JobSummary} from './job_summary.js';
+import {Links} from './links.js';
 import {Pager, statesText} from './pager.js';
 import {PartnerGraph, stepsToShow} from './partner_graph.js';
 import {countsSteps, runsScript} from './script.js';
@@ -43,10 +44,11 @@ export class JobView {
     this.charts = new JobCharts(this.partners.element);
     this.workers = new Table({
       caption: 'Workers of this job', key: (worker) => worker.name,
-      columns: workerColumns('rank', 'name', 'state', 'step', 'loss', 'speed', 'steps', 'exposed', 'ring', 'skipped', 'host', 'transport', 'device', 'heartbeat', 'reason')});
+      columns: workerColumns('rank', 'name', 'state', 'step', 'loss', 'speed', 'steps', 'exposed', 'ring', 'skipped', 'host', 'site', 'transport', 'device', 'heartbeat', 'reason')});
     this.members = h('section', {'aria-label': 'Workers'}, h('h2', {}, 'Workers'),
       h('p', {class: 'note'}, "Each worker's own figures, from its latest report.", this.states), this.pager.element, this.workers.element);
     this.workers.element.classList.add('card');
+    this.links = new Links();
     this.outcome = new Outcome();
     this.events = new Events();
     this.checkpoints = new Checkpoints();
@@ -55,7 +57,7 @@ export class JobView {
     this.missing = h('section', {class: 'card empty', hidden: true}, h('h2', {}, 'Nothing to show'), h('p'),
       h('p', {}, h('a', {href: '#/jobs'}, 'All jobs')));
     this.columns = h('div', {class: 'columns'}, this.outcome.element, this.events.element);
-    this.body = h('div', {hidden: true}, this.charts.element, this.members, this.log.element,
+    this.body = h('div', {hidden: true}, this.charts.element, this.members, this.links.element, this.log.element,
       this.columns, this.checkpoints.element, this.settings.element);
     this.element = h('div', {}, h('nav', {class: 'crumbs', 'aria-label': 'Breadcrumb'}, h('a', {href: '#/jobs'}, 'Jobs')),
       this.summary.element, this.missing, this.body);
@@ -84,6 +86,7 @@ export class JobView {
     show(this.members, total > 0);
     setText(this.states, total > job.status.workers.length ? ` ${statesText(job.worker_counts.states)}.` : '');
     this.workers.update(job.status.workers, idleColumns(job));
+    this.links.update(job.status.workers);
     this.placeLog(job);
     this.outcome.update(job);
     this.events.update(job.status.events);

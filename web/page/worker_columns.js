@@ -4,6 +4,7 @@
 
 import {h, set, setText} from './dom.js';
 import {duration, exposed, fixed, percent, plain, secondsSince, thousands} from './format.js';
+import {siteOf, transportOf} from './links.js';
 
 const active = (worker) => worker.rank !== null && worker.job !== '';
 const labels = (worker) => Object.entries(worker.topology).map((pair) => pair.join('=')).join(', ');
@@ -38,8 +39,9 @@ const COLUMNS = {
   skipped: number('Skipped', (worker) => (active(worker) ? worker.skipped_exchanges : null), thousands,
     {explain: 'Exchanges that were skipped', minor: true}),
   host: {title: 'Host', value: (worker) => worker.host, minor: true},
+  site: {title: 'Site', value: siteOf, minor: true, optional: true},
   topology: {title: 'Labels', value: labels, minor: true, optional: true},
-  transport: {title: 'Transport', value: (worker) => worker.transport, minor: true},
+  transport: {title: 'Transport', value: transportOf, minor: true},
   device: {title: 'Device', value: (worker) => worker.device, minor: true},
   scripts: {title: 'Scripts', value: (worker) => (worker.runs_scripts ? 'allowed' : ''), minor: true, optional: true},
   heartbeat: number('Heartbeat', (worker) => secondsSince(worker.last_heartbeat), duration, {explain: 'Time since the last heartbeat', minor: true, optional: true}),

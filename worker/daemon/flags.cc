@@ -194,7 +194,7 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
                  "file to write the listening addresses to, as JSON");
   app.add_option("--topology", topology,
                  "NAME=VALUE topology label for schedule hierarchical, such as rack=3 (repeatable; "
-                 "host defaults to the host name)")
+                 "host defaults to the host name); site=NAME groups machines with fast links")
       ->allow_extra_args(false);
   app.add_option("--coordinator-timeout-seconds", timeout_seconds,
                  "how long an idle worker waits for an unreachable coordinator before it exits; a "

@@ -23,7 +23,10 @@ class PeerProbe {
   using Send = std::function<void(gossipgrad::v1::WorkerMessage)>;
 
   // `own_address` is what this worker published; `tls` null: its connections are not secured. `send` is called on the private thread.
-  PeerProbe(std::string own_address, std::shared_ptr<const Tls> tls, Send send);
+  // While `may_measure` holds, it also fills its longest link for some seconds, to measure it.
+  PeerProbe(
+      std::string own_address, std::shared_ptr<const Tls> tls, Send send,
+      std::function<bool()> may_measure = [] { return false; });
   ~PeerProbe();  // within a fraction of a second
 
   // A newer order ends the one at hand, for whose answer nobody waits any more.
@@ -41,6 +44,7 @@ class PeerProbe {
   const std::string own_address_;
   const std::shared_ptr<const Tls> tls_;
   const Send send_;
+  const std::function<bool()> may_measure_;
   Monitor monitor_;
   std::optional<Order> next_ ABSL_GUARDED_BY(monitor_.mu);
   bool ending_ ABSL_GUARDED_BY(monitor_.mu) = false;

@@ -15,6 +15,7 @@
 #include <tuple>
 #include "absl/strings/str_cat.h"
 #include "core/clock.h"
+#include "core/schedule/sites.h"
 #include "core/status.h"
 #include "kernels/device.h"
 #include "platform/cache_folder.h"
@@ -33,6 +34,7 @@
 #include "worker/control/agent.h"
 #include "worker/daemon/environment.h"
 #include "worker/daemon/job_hold.h"
+#include "worker/daemon/link_reports.h"
 #include "worker/daemon/log_reader.h"
 #include "worker/daemon/log_shipper.h"
 #include "worker/daemon/own_address.h"
@@ -189,21 +191,26 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     parts.compute.placement = flags_.placement;
     const ScriptHost scripts{.allowed = flags_.allow_scripts,
                              .wrapper = flags_.script_wrapper,
-                             .environment = EnvironmentVariables(),
+                             .environment = ScriptEnvironment(),
                              .attached = attached_.get(),
                              .worker_signal = [this] { return Signal(); },
                              .host = flags_.advertise_host.empty()
                                          ? ParseHostPort(flags_.listen)->host
                                          : flags_.advertise_host,
                              .transfers = transfers_.get(),
-                             .grace = flags_.grace};
+                             .grace = flags_.grace,
+                             .has_tls = tls_ != nullptr,
+                             .on_site = std::bind_front(&LinkReports::OnSite, &links_)};
     parts.make_workload = std::bind_front(MakeWorkloadOn, scripts);
     parts.run_ddp = std::bind_front(RunDdpOn, scripts);
     parts.interrupted = [this](const absl::Status& why) {
       transfers_->OnInterrupted();
       if (attached_ != nullptr) attached_->Dismiss(std::string(why.message()));
     };
-    parts.taken = [this](const gossipgrad::v1::Assign& assign) { hold_.Begin(assign); };
+    parts.taken = [this](const gossipgrad::v1::Assign& assign) {
+      hold_.Begin(assign);
+      links_.Begin(assign);
+    };
     parts.released = [this](uint64_t view) {
       shipper_.Flush();
       transfers_->AfterUploads([this, view] { hold_.End(view); });
@@ -215,7 +222,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     parts.log_samples = flags_.log_level == LogLevel::kDebug;
     parts.clock = &RealClock();
     parts.send = [this](gossipgrad::v1::WorkerMessage message) {
-      if (message.has_progress()) transfers_->Observe(message.progress());
+      if (message.has_progress()) OnProgress(*message.mutable_progress());
       if (message.has_prepared()) transfers_->OnPrepared(message.prepared());
       if (message.has_finished() || message.has_failed()) shipper_.Flush();
       if (message.has_failed() && console_ != nullptr) return SendFailureOfRun(std::move(message));
@@ -224,7 +231,8 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     parts.jobs = flags_.jobs;
     parts.done = [this] { RequestExit(0, absl::StrCat("--jobs ", flags_.jobs, " are done")); };
     runner_ = std::make_unique<JobRunner>(std::move(parts));
-    probe_ = std::make_unique<PeerProbe>(transport_->local_address(), tls_, send);
+    probe_ = std::make_unique<PeerProbe>(transport_->local_address(), tls_, send,
+                                         [this] { return hold_.job_id().empty(); });
     placement_probe_ = std::make_unique<PeerProbe>(transport_->local_address(), tls_, send);
     log_reader_ = std::make_unique<LogReader>(
         last_lines_, LogReader::Stream{send, [this] { return Sending(); }});
@@ -377,6 +385,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     options.shared_memory = flags_.shared_memory;
     options.tls = tls_;
     options.keyring = keyring_;
+    options.on_path = std::bind_front(&LinkReports::OnPath, &links_);
     options.advertise_port = flags_.advertise_port;
     auto transport = MakeGrpcTransport(options);
     for (int spare = 1; absl::IsUnavailable(transport.status()) && spare <= flags_.spare_ports;
@@ -466,6 +475,18 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
   void Send(gossipgrad::v1::WorkerMessage message) {
     MutexLock lock(&agent_mu_);
     if (agent_ != nullptr) agent_->Send(std::move(message));
+  }
+
+  void OnProgress(gossipgrad::v1::Progress& progress) {
+    transfers_->Observe(progress);
+    if (auto incident = links_.AddTo(progress); incident.has_value()) Send(*std::move(incident));
+  }
+
+  std::map<std::string, std::string> ScriptEnvironment() const {
+    std::map<std::string, std::string> variables = EnvironmentVariables();
+    if (const auto site = flags_.topology.find(kSiteLabel); site != flags_.topology.end())
+      variables["GOSSIPGRAD_SITE"] = site->second;
+    return variables;
   }
 
   void SendFailureOfRun(gossipgrad::v1::WorkerMessage message) {
@@ -583,6 +604,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
   std::shared_ptr<const Tls> tls_;         // null: connections are not secured
   std::optional<SigningKey> signing_key_;  // for tickets
   const std::shared_ptr<ViewKeyring> keyring_ = std::make_shared<ViewKeyring>();
+  LinkReports links_;
   std::unique_ptr<Transport> transport_;
   WorkerRdma rdma_;
   std::string saved_models_;                     // constant once the agent runs

@@ -155,6 +155,8 @@ absl::Status RunDdpOn(const ScriptHost& host, const DdpRequest& request) {
         host.environment.contains(name) || request.spec.script.env.contains(name);
   ddp.has_own_group = host.attached != nullptr;
   ddp.grace = host.grace;
+  ddp.has_tls = host.has_tls;
+  ddp.on_site = host.on_site;
   if (host.worker_signal) ddp.worker_signal = host.worker_signal;
   const CheckpointSpec& checkpoint = request.spec.checkpoint;
   if (checkpoint.upload) {

@@ -31,6 +31,8 @@ struct ScriptHost {
   std::string host = {};                                  // at which other workers reach this one
   WorkerTransfers* transfers = nullptr;                   // for the checkpoints of DDP programs
   absl::Duration grace = absl::ZeroDuration();            // as in ScriptLaunch
+  bool has_tls = false;                                   // as in DdpHost
+  std::function<void(const std::string&)> on_site = nullptr;  // likewise
 };
 
 // For a worker that runs no scripts.

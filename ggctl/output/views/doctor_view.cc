@@ -13,6 +13,7 @@
 #include "ggctl/output/format.h"
 #include "ggctl/output/job_json.h"
 #include "ggctl/output/tables.h"
+#include "proto/codec/link_notes.h"
 
 namespace gg {
 
@@ -63,8 +64,9 @@ std::string WorkerLines(const v1::ProbeWorkersResponse& workers) {
   for (const v1::ProbedWorker& worker : workers.workers()) {
     if (rows.size() > kMostProblemsShown) break;
     const v1::WorkerStatus& w = worker.status();
-    rows.push_back({w.worker_id(), w.state(), w.host(), ShortAddress(w.address()), w.transport(),
-                    w.device(), worker.software_version(), w.rdma()});
+    rows.push_back({w.worker_id(), w.state(), w.host(), ShortAddress(w.address()),
+                    std::string(WithoutLinkNotes(w.transport())), w.device(),
+                    worker.software_version(), w.rdma()});
   }
   const size_t left = static_cast<size_t>(workers.workers_size()) + 1 - rows.size();
   return absl::StrCat(
