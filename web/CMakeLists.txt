@@ -37,7 +37,7 @@ list(TRANSFORM page_files PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/page/")
 
 gg_library(web
   SRCS answer.cc host_names.cc partners.cc static_files.cc "${embedded}"
-  DEPS core core/schedule core/spec proto proto/codec proto/json telemetry
+  DEPS core core/schedule core/spec proto proto/codec proto/json proto/json/spec telemetry
   EXT json
   ABSL status statusor strings span)
 set_source_files_properties("${embedded}" TARGET_DIRECTORY ${compiled_in} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON OBJECT_DEPENDS "${page_files}")

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "core/status.h"
+#include "platform/pause.h"
 
 namespace gg {
 
@@ -39,7 +40,7 @@ absl::Status AwaitDelivery(Session& session, JobClient& client, v1::Job& job, Si
                                 absl::FormatDuration(absl::Ceil(timeout, absl::Seconds(1))),
                                 " for ", files));
     if (signals == nullptr) {
-      absl::SleepFor(kDeliveryPoll);
+      PauseFor(kDeliveryPoll);
     } else if (Signals::IsStop(signals->Wait(kDeliveryPoll))) {
       return absl::CancelledError("interrupted while waiting for " + files);
     }
