@@ -13,7 +13,7 @@ from typing import Any
 import torch
 from torch import Tensor
 
-from ..._base.streams import upload
+from ..._base.streams import borrowed, upload
 
 _BLOCK_BYTES = 8192  # Each block has a hash of its own.
 _CHUNK_BLOCKS = 8192  # This bounds the temporaries.
@@ -96,7 +96,8 @@ class ChangeWatch:
         self._note_writes()
         blocks = self._blocks()
         present = self._hash(blocks)
-        found = [present, self.taken, self._expected, upload(_nonzeros(blocks), self._device)], self._is_written
+        expected = borrowed(self._expected)  # The optimizer's stream has made it.
+        found = [present, self.taken, expected, upload(_nonzeros(blocks), self._device)], self._is_written
         self._restart(present)
         return found
 
