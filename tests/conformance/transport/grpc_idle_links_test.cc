@@ -180,15 +180,16 @@ TEST_P(GrpcIdleLinks, LinksWithAPeerThatDoesNotAllowItStayOpen) {
 }
 
 template <typename World>
-TransportCase IdleCase(const char* name, bool same_host) {
+TransportCase IdleCase(const char* name, bool same_host, int connections = 0) {
   return {.name = name,
-          .make_world = [same_host] { return std::make_unique<World>(same_host, same_host); },
+          .make_world = [=] { return std::make_unique<World>(same_host, same_host, connections); },
           .describes = ""};
 }
 
 INSTANTIATE_TEST_SUITE_P(Grpc, GrpcIdleLinks,
                          ::testing::Values(IdleCase<GrpcWorld>("tcp", false),
-                                           IdleCase<GrpcWorld>("sharedMemory", true)),
+                                           IdleCase<GrpcWorld>("sharedMemory", true),
+                                           IdleCase<GrpcWorld>("striped", false, 2)),
                          [](const auto& param_info) { return param_info.param.name; });
 INSTANTIATE_TEST_SUITE_P(Grpc, GrpcIdleLinksFreed,
                          ::testing::Values(IdleCase<GrpcWorld>("tcp", false),

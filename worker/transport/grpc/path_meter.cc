@@ -65,6 +65,8 @@ PathLimit PathMeter::LimitOf(const PathSample& sample) const {
 
 void PathMeter::Add(const PathSample& sample) {
   if (sample.connections != last_.connections) period_ = {};
+  // Nothing is acknowledged in the first round trip of a burst, so its first sample has too few bytes.
+  const bool is_under_way = last_.is_backlogged;
   last_ = sample;
   // A dead link, or a receiver that holds the sender back, says nothing about the path.
   if (sample.delivered_bytes == 0) return;
@@ -75,11 +77,13 @@ void PathMeter::Add(const PathSample& sample) {
   if (!sample.is_backlogged) return;
 
   const PathLimit limit = LimitOf(sample);
-  const double seconds = absl::ToDoubleSeconds(sample.elapsed);
-  const double kept = std::exp(-seconds / kRateFadeSeconds);
-  for (double& of_limit : period_.seconds) of_limit *= kept;
-  period_.seconds[static_cast<size_t>(limit)] += seconds;
-  period_.bytes = kept * period_.bytes + sample.delivered_bytes;
+  if (is_under_way) {
+    const double seconds = absl::ToDoubleSeconds(sample.elapsed);
+    const double kept = std::exp(-seconds / kRateFadeSeconds);
+    for (double& of_limit : period_.seconds) of_limit *= kept;
+    period_.seconds[static_cast<size_t>(limit)] += seconds;
+    period_.bytes = kept * period_.bytes + sample.delivered_bytes;
+  }
 
   period_.samples_with_room = limit == PathLimit::kBandwidth ? 0 : period_.samples_with_room + 1;
   if (period_.samples_with_room >= kSamplesBeforeGrowth &&
@@ -90,14 +94,15 @@ void PathMeter::Add(const PathSample& sample) {
 std::optional<PathReport> PathMeter::Report() const {
   const auto& by_limit = period_.seconds;
   const double seconds = std::accumulate(by_limit.begin(), by_limit.end(), 0.0);
-  if (seconds < kMinBackloggedSeconds && period_.age < kMinIdleAge) return std::nullopt;
-  return PathReport{
-      .round_trip = last_.round_trip,
-      .loss = retransmitted_bytes_ / (delivered_bytes_ + retransmitted_bytes_),
-      .bytes_per_second = seconds > 0 ? period_.bytes / seconds : 0,
-      .connections = last_.connections,
-      .has_bbr = last_.has_bbr,
-      .limit = static_cast<PathLimit>(std::ranges::max_element(by_limit) - by_limit.begin())};
+  const bool is_filled = seconds >= kMinBackloggedSeconds;
+  if (!is_filled && period_.age < kMinIdleAge) return std::nullopt;
+  const auto longest = std::ranges::max_element(by_limit) - by_limit.begin();
+  return PathReport{.round_trip = last_.round_trip,
+                    .loss = retransmitted_bytes_ / (delivered_bytes_ + retransmitted_bytes_),
+                    .bytes_per_second = is_filled ? period_.bytes / seconds : 0,
+                    .connections = last_.connections,
+                    .has_bbr = last_.has_bbr,
+                    .limit = is_filled ? static_cast<PathLimit>(longest) : PathLimit::kDelay};
 }
 
 }  // namespace gg

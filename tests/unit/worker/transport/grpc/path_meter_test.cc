@@ -39,6 +39,16 @@ TEST(PathMeter, TellsDelayLossAndBandwidthApart) {
   ExpectVerdict(sample, 1, "only the delay counts");
 }
 
+TEST(PathMeter, ShortBurstsDoNotFillALink) {
+  PathSample sample = kBusyPath;
+  PathMeter meter;
+  for (int i = 0; i < 200; ++i) {
+    sample.is_backlogged = i % 2 == 0;
+    meter.Add(sample);
+  }
+  EXPECT_EQ(meter.Report().value().limit, PathLimit::kDelay);
+}
+
 TEST(PathMeter, LearnsNothingFromADeadLink) {
   PathSample sample = kBusyPath;
   sample.delivered_bytes = 0;
