@@ -85,6 +85,7 @@ nav:
   - Fix a problem:
       - troubleshooting.md
       - slow-jobs.md
+      - reference/long-links.md
       - runbooks.md
       - Report a vulnerability: repository/SECURITY.md
   - Reference:
@@ -147,6 +148,7 @@ nav:
       - benchmarks/shaped.md
       - benchmarks/scale.md
       - benchmarks/link.md
+      - benchmarks/distance.md
       - benchmarks/hybrid.md
       - benchmarks/engine.md
       - benchmarks/accuracy.md

@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Trains a model of 8 MB whose layers sleep as if a GPU computed, for one second a step.
+
+    padded.py RESULT_FILE
+
+It writes the mean time of the job's last six steps, over the time of a step before it has joined.
+"""
+
+import statistics
+import sys
+import time
+from collections.abc import Iterable
+from pathlib import Path
+
+import torch
+
+import gossipgrad
+
+LAYERS = 32
+WIDTH = 256
+
+
+def pad(_layer: torch.nn.Module, inputs: tuple[torch.Tensor], output: torch.Tensor) -> torch.Tensor:
+    time.sleep(1 / 3 / LAYERS)
+    torch.autograd.graph.register_multi_grad_hook([output], lambda _: time.sleep(2 / 3 / LAYERS), mode="any")
+    return inputs[0] + 0.1 * output
+
+
+def step_times(model: torch.nn.Module, optimizer: torch.optim.Optimizer, steps: Iterable[object]) -> list[float]:
+    times = []
+    began = time.monotonic()
+    for _ in steps:
+        optimizer.zero_grad()
+        model(torch.randn(4, WIDTH)).square().mean().backward()
+        optimizer.step()
+        times.append(time.monotonic() - began)
+        began = time.monotonic()
+    return times
+
+
+def main(result: Path) -> None:
+    torch.manual_seed(0)
+    model = torch.nn.Sequential(*(torch.nn.Linear(WIDTH, WIDTH, bias=False) for _ in range(LAYERS)))
+    for layer in model:
+        layer.register_forward_hook(pad)
+    optimizer = torch.optim.AdamW(model.parameters(), 1e-4, fused=True)
+    alone = min(step_times(model, optimizer, range(3)))
+    job = gossipgrad.join(model, optimizer)
+    together = statistics.mean(step_times(model, optimizer, job.steps(9))[-6:])
+    if job.rank == 0:
+        result.write_text(str(together / alone))
+    job.finish()
+
+
+if __name__ == "__main__":
+    main(Path(sys.argv[1]))
