@@ -107,6 +107,11 @@ def test_a_nearly_full_gpu_stays_on_ddp(tmp_path):
 
 
 @long
+def test_a_peak_counts_although_the_program_resets_it(tmp_path):
+    assert not FullGpu(tmp_path, "ddp_that_resets_its_peak", width=96, activation_mb=3000).compresses(spare_mb=50)
+
+
+@long
 @pytest.mark.parametrize("name", ["large_ddp", "large_fsdp"])
 def test_no_amount_of_spare_memory_runs_out(tmp_path, name):
     gpu = FullGpu(tmp_path, name, width=1024, activation_mb=1200)

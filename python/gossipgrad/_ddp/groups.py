@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import datetime
 import os
 import uuid
@@ -75,10 +76,11 @@ class Grid:
         if ranks.has_nccl:
             torch.cuda.empty_cache()
             ranks.everywhere(lambda: self._check_room(communicator_bytes(ranks, rows)))
-        self.row = new_group(ranks, rows)
-        self.column = new_group(ranks, columns)
-        if ranks.has_nccl:
-            self._connect(ranks)
+        with account_of(ranks.device).measuring_communicators() if ranks.has_nccl else contextlib.nullcontext():
+            self.row = new_group(ranks, rows)
+            self.column = new_group(ranks, columns)
+            if ranks.has_nccl:
+                self._connect(ranks)
 
     def _check_room(self, size: int) -> None:
         if min(account_of(self._device).essential_room(), torch.cuda.mem_get_info(self._device)[0]) < size:

@@ -8,6 +8,7 @@ import functools
 import math
 import sys
 import weakref
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -25,6 +26,7 @@ class Account:
 
     def __init__(self, device: torch.device) -> None:
         self.expected_bytes = 0.0  # The program has yet to allocate these, as for its optimizer's first step.
+        self.communicator_bytes = 0
         self.grants = weakref.WeakSet[Grant]()
         self._device = device
         self._max_granted = 0.0
@@ -33,6 +35,7 @@ class Account:
         self._peak_held = 0.0  # With the gaps in the allocator's segments, which it cannot return.
         if device.type == "cuda":
             torch_private.on_out_of_memory(self._explain)
+            torch_private.before_peak_reset(self.note_peak)
 
     def _granted(self) -> float:
         return sum(grant.size for grant in self.grants)
@@ -44,6 +47,12 @@ class Account:
         self._peak_used = max(self._peak_used, used - self._max_granted)
         held = min(figures["reserved_bytes.all.peak"], used + figures["inactive_split_bytes.all.peak"])
         self._peak_held = max(self._peak_held, held - self._max_granted)
+
+    @contextlib.contextmanager
+    def measuring_communicators(self) -> Iterator[None]:
+        before = self._capacity()
+        yield
+        self.communicator_bytes += max(round(before - self._capacity()), 0)
 
     def _capacity(self) -> float:
         cuda: Any = torch.cuda
@@ -66,7 +75,9 @@ class Account:
         return self._unused(_MIN_MARGIN) - sum(grant.size for grant in self.grants if grant.is_essential)
 
     def _explain(self, device_index: int, *_: int) -> None:
-        taken = sorted(f"{grant.size / 1e9:.2g} GB for {grant.purpose}" for grant in self.grants if grant.size)
+        uses = [(grant.size, grant.purpose) for grant in self.grants]
+        uses.append((self.communicator_bytes, "communicators (none with GOSSIPGRAD_DDP=off)"))
+        taken = [f"{size / 1e9:.2g} GB for {purpose}" for size, purpose in sorted(uses, reverse=True) if size]
         if taken and device_index == self._device.index:
             print(f"gossipgrad: {self._device} is full; compression takes {', '.join(taken)}", file=sys.stderr)
             self._peak_used = max(self._peak_used, self._capacity() - self._granted())

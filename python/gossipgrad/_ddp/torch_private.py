@@ -17,6 +17,8 @@ from typing import Any, cast
 import torch
 import torch.distributed as dist
 
+from .._base.wrapping import wrap
+
 _torch: Any = torch
 _ERRORS = AttributeError, RuntimeError, TypeError, ValueError
 _ESSENTIAL = (
@@ -73,6 +75,18 @@ def on_out_of_memory(callback: Callable[..., None]) -> None:
     """Does nothing under an allocator without observers, such as cudaMallocAsync."""
     with contextlib.suppress(*_ERRORS):
         _torch._C._cuda_attach_out_of_memory_observer(callback)
+
+
+def before_peak_reset(callback: Callable[[], None]) -> None:
+    """Runs the callback whenever the program is about to reset the allocator's peaks."""
+
+    def reset(original: Any, *args: Any) -> Any:
+        callback()
+        return original(*args)
+
+    for name in "_cuda_resetPeakMemoryStats", "_accelerator_resetPeakStats":
+        if hasattr(torch._C, name):
+            wrap(torch._C, name, reset)
 
 
 def default_store() -> Any:

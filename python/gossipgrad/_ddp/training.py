@@ -180,8 +180,6 @@ class Training:
         """Returns whether this is the first update since gradients were averaged, and so a step of the program."""
         for model in self._models:
             model.after_update(optimizer)
-            if self._tuner and not self._tuner.has_decided:  # The program may reset the peak after each step.
-                account_of(model.ranks.device).note_peak()
         self._has_updated = True
         self._noise.correct_adam(optimizer, self._coded())
         if self._tuner is None:

@@ -134,6 +134,22 @@ def large_ddp():
     return large()
 
 
+def ddp_that_resets_its_peak():
+    """Its peak comes between two steps, as in an evaluation."""
+
+    def step():
+        run.step()
+        torch.empty(int(os.environ["ACTIVATION_MB"]) * 10**6, dtype=torch.uint8, device=DEVICE)
+        figures.append(Run.figure(run) if run.counts else None)
+        torch.cuda.empty_cache()
+        torch.cuda.reset_peak_memory_stats()
+
+    figures = []
+    run = Run(network())
+    run.figure = figures.pop
+    return run.train(step, 6)
+
+
 def large_fsdp():
     return large(shard)
 
