@@ -97,13 +97,13 @@ namespace v1 = gossipgrad::v1;
   X(transport)                  \
   X(start_timeout_seconds)      \
   X(lost) X(min_left) X(stragglers) X(straggler_factor) X(partition) X(max_seconds) X(dedicated)
-#define GG_CHECKPOINT_FIELDS(X, L)                                               \
-  X(folder)                                                                      \
-  X(every_epochs)                                                                \
-  X(every_steps)                                                                 \
-  X(keep)                                                                        \
-  X(resume_from) X(restarts) X(replicas) X(upload) X(wait_seconds) X(resume_job) \
-      X(save_wait_seconds)
+#define GG_CHECKPOINT_FIELDS(X, L) \
+  X(folder)                        \
+  X(every_epochs)                  \
+  X(every_steps)                   \
+  X(keep)                          \
+  X(resume_from)                   \
+  X(restarts) X(replicas) X(upload) X(wait_seconds) X(resume_job) X(save_wait_seconds)
 #define GG_SCRIPT_FIELDS(X, L) \
   L(command)                   \
   X(directory)                 \
