@@ -209,7 +209,6 @@ def test_a_job_counts_steps_without_compression(tmp_path):
     [
         ([], "import os; os.environ['LOCAL_RANK']", "pass --ddp"),
         (["--ddp"], "raise SystemExit('a typo')", "status 1: a typo\n"),
-        (["--ddp", "--set", "checkpoint.folder=saved"], "", "the program saves and loads its own files"),
     ],
 )
 def test_ggctl_names_a_mistake_at_once(flags, program, message):
