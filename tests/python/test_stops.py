@@ -61,7 +61,7 @@ class Row:
         }
         if self.cause == "limit":
             fields["workers.max_seconds"] = 6 if self.kind == "builtin" else 40
-        command = [sys.executable, "stopped.py", self.team.directory]
+        command = [sys.executable, ROOT / "tests/python/scripts/stopped.py", self.team.directory]
         if self.kind == "ddp":
             fields["script.ddp"] = "true"
             command += ["--saves", self.saves, "--moment", self.moment]
@@ -74,7 +74,7 @@ class Row:
             (self.team.directory / "job.yaml").write_text(BUILT_IN_JOB)
             self.team.ggctl("submit", "-f", "job.yaml", *flags)
         else:
-            shutil.copy(ROOT / "tests/python/scripts/stopped.py", self.team.project)
+            (self.team.project / "empty").touch()
             self.team.submit("job", command, *flags)
 
     def await_status(self, what, condition):

@@ -297,8 +297,9 @@ struct StartAttempt {
 // `idle` are enough by number.
 StartAttempt TryStart(const ClusterState& state, const Census& census, const Job& job, Group idle,
                       absl::Time now) {
+  // A new assignment would cut the last save short.
   if (const std::vector<std::string> ids = DeliveringWorkers(state, job);
-      job.spec.script.ddp && !ids.empty())
+      (job.spec.script.ddp || !job.spec.checkpoint.folder.empty()) && !ids.empty())
     return {{}, "waiting for the program to stop, and for its last save, on " + FirstNames(ids, 3)};
   const auto is_delivering = [&](const Worker* worker) { return IsDeliveringSave(state, *worker); };
   if (std::erase_if(idle, is_delivering) > 0 && std::ssize(idle) < job.spec.workers.max)
