@@ -17,6 +17,7 @@ import torch
 import torch.distributed as dist
 import wan
 from torch import Tensor, nn
+from torch.distributed.device_mesh import init_device_mesh
 from torch.distributed.fsdp import MixedPrecisionPolicy, fully_shard
 
 WIDTH = 256
@@ -92,7 +93,7 @@ def _distributed(model: Any, is_sharded: bool) -> Any:
     if not is_sharded:
         one_layer: Any = 4 * WIDTH**2 / 2**20
         return nn.parallel.DistributedDataParallel(model, bucket_cap_mb=one_layer)
-    mesh = dist.init_device_mesh("cpu", (dist.get_world_size(),))
+    mesh = init_device_mesh("cpu", (dist.get_world_size(),))
     for module in *model, model:
         fully_shard(module, mesh=mesh, mp_policy=MixedPrecisionPolicy(torch.bfloat16))
     return model

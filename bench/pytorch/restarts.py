@@ -17,10 +17,11 @@ from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
 os.environ.setdefault("GOSSIPGRAD_BIN", str(ROOT / "build/release/bin"))
-os.environ.update(PYTHONPATH=str(ROOT / "python"), OMP_NUM_THREADS="1", GLOO_SOCKET_IFNAME="lo")
+os.environ.update(PYTHONPATH=f"{ROOT}/python:{ROOT}/tests/python/site", OMP_NUM_THREADS="1", GLOO_SOCKET_IFNAME="lo")
 sys.path.append(str(ROOT / "tests/python"))
 faults = importlib.import_module("trainer_faults")
 records = importlib.import_module("trainer_records")
+fork_start = importlib.import_module("fork_start")
 processes = importlib.import_module("harness.processes")
 
 KINDS = ["notice", "kill", "freeze"]
@@ -62,7 +63,7 @@ class Torchrun:
         elif kind == "notice":
             self._agents[victim["rank"]].terminate()
         else:
-            os.killpg(victim["pid"], signal.SIGKILL)
+            os.kill(victim["pid"], signal.SIGKILL)
             self._agents[victim["rank"]].kill()
 
     def close(self) -> None:
@@ -100,4 +101,7 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    # The ranks of both sides fork from a process that has loaded torch, so that imports do not hide the difference.
+    with tempfile.TemporaryDirectory() as scratch, fork_start.start_fork_server(f"{scratch}/socket"):
+        os.environ.update(TEST_FORK_SERVERS=f"{scratch}/socket", TEST_FORK_NETWORK=os.readlink("/proc/self/ns/net"))
+        main()

@@ -20,7 +20,9 @@ class Testbed(cluster.Cluster):
     network: net.ShapedNetwork
     grace_seconds = 5
 
-    def __init__(self, network: net.ShapedNetwork, bin_dir: Path, tls: bool = False, runs_scripts: bool = False) -> None:
+    def __init__(
+        self, network: net.ShapedNetwork, bin_dir: Path, tls: bool = False, runs_scripts: bool = False
+    ) -> None:
         self._temporary = tempfile.TemporaryDirectory(prefix="gg-shaped-")
         super().__init__(bin_dir, Path(self._temporary.name), network)
         self.store = ":memory:"

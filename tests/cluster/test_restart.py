@@ -8,6 +8,7 @@ import time
 import unittest
 
 from gg_cluster import BIN, PATIENCE, ClusterTest, CTest
+from gg_daemons import wait_for
 
 
 def free_port():
@@ -120,6 +121,7 @@ class ByHand(ClusterTest):
         self.assertEqual(bad.returncode, 0, bad.stderr)
         run = self.watch("long")
         self.wait_for_text(run, "step ", 60)
+        wait_for(lambda: self.describe("long")["status"]["progress"]["step"], "a reported step", every=0.2)
         workers[0].kill()
         self.assertEqual(run.finish(30), 8, run.stderr())
         dropped = self.pending()

@@ -81,8 +81,9 @@ TEST_F(DdpJobTest, OnlyATrainerHasABar) {
 
 TEST_F(DdpJobTest, ALauncherForOneMachineIsRefused) {
   const auto submit = [&](const std::string& command, const char* workers = "2") {
-    return Ggctl({"submit", "--dry-run=client", "-f", GG_TESTDATA "/ddp.yaml", "--workers", workers,
-                  "--set", "script.command=" + command});
+    const char* const file = GG_TESTDATA "/ddp.yaml";
+    return Ggctl({"submit", "--dry-run=client", "-f", file, "--workers", workers, "--set",
+                  "script.command=" + command});
   };
   for (const char* command :
        {"torchrun --standalone t.py", "uv run /bin/torchrun -m --nnodes=1:1 t",
