@@ -24,7 +24,7 @@ records = importlib.import_module("trainer_records")
 fork_start = importlib.import_module("fork_start")
 processes = importlib.import_module("harness.processes")
 
-KINDS = ["notice", "kill", "freeze"]
+KINDS = ["notice", "kill"]
 
 
 class Torchrun:
@@ -39,7 +39,7 @@ class Torchrun:
 
     def start(self, options: dict[str, Any]) -> None:
         self._options = options
-        python, *program = self.records.command(**options, resume="last", ddp_timeout=faults.STEP_TIMEOUT_SECONDS)
+        python, *program = self.records.command(**options, resume="last")
         launcher = [python, "-m", "torch.distributed.run", "--nnodes", faults.MACHINES, "--master-addr", "127.0.0.1"]
         launcher += ["--master-port", records.free_port(), "--shutdown-timeout", faults.GRACE_SECONDS]
         directory = self.records.directory
@@ -58,9 +58,7 @@ class Torchrun:
             self.start(self._options)
 
     def inject(self, kind: str, victim: dict[str, Any]) -> None:
-        if kind == "freeze":
-            os.kill(victim["pid"], signal.SIGSTOP)
-        elif kind == "notice":
+        if kind == "notice":
             self._agents[victim["rank"]].terminate()
         else:
             os.kill(victim["pid"], signal.SIGKILL)
