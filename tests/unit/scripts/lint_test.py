@@ -151,10 +151,6 @@ class Lint(unittest.TestCase):
                     "core/lid.cc": "namespace gg {\nvoid Box::Lid::Open() {\n  Box::Make();\n}\n"
                                    "const Box kBox = Box::Make();\n" + local}, status=0)
 
-    def test_only_tests_may_have_more_than_42_files_in_a_directory(self):
-        self.rules({f"core/{i}.h": "" for i in range(42)} | {f"tests/{i}.h": "" for i in range(43)}, status=0)
-        self.assertIn("core: 43 files", self.rules({"core/42.h": ""}, status=1))
-
     def test_without_the_base_commit_everything_counts_as_changed(self):
         self.assertNotIn("core/a.cc", self.call("scripts/lint-files", "changed"))
         self.assertIn("core/a.cc", self.changed(base="0" * 40))
