@@ -94,4 +94,11 @@ def test_every_variable_that_is_read_is_documented():
     sources = (path.read_text() for folder in folders for path in folder.rglob("*.cc"))
     words = {word for text in sources if re.search(r"\b(getenv|envname)\(", text) for word in re.findall(r'"([A-Z][A-Z_]{3,})"', text)}
     placeholders = {"VALUE", "XXXXXX"}
-    assert words - placeholders == set(re.findall(r"`([A-Z_]+)`", (ROOT / "docs/environment.md").read_text()))
+    documented = set(re.findall(r"`([A-Z_]+)`", (ROOT / "docs/environment.md").read_text()))
+    assert words - placeholders <= documented
+
+    # The page also names variables that the worker only sets, or that Python or a library reads.
+    files = [path for folder in folders for pattern in ("*.cc", "*.h") for path in folder.rglob(pattern)]
+    files += (ROOT / "python/gossipgrad").rglob("*.py")
+    named = {word for path in files for word in re.findall(r"[A-Z][A-Z_]{3,}", path.read_text())}
+    assert documented <= named
