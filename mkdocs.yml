@@ -53,31 +53,33 @@ plugins:
 nav:
   - Train:
       - README.md
-      - ggrun.md
-      - Tutorial: tutorial.md
-      - launching.md
-      - Trainer, Lightning, Accelerate: frameworks.md
-      - Your own loop: pytorch.md
-      - large-models.md
-      - Without a script: [built-in.md, own-data.md, own-model.md]
       - install.md
+      - A built-in job: [built-in.md, own-data.md, own-model.md]
+      - A script that gossips:
+          - Trainer, Lightning, Accelerate: frameworks.md
+          - Your own loop: pytorch.md
+          - rented-machines.md
+          - Tutorial: tutorial.md
+      - An unchanged program: ggrun.md
       - how-it-works.md
       - limits.md
       - glossary.md
       - Examples: repository/examples/README.md
-  - Run a cluster:
-      - Rented machines: rented-machines.md
-      - Your machines: deploying.md
-      - torchrun and srun: torchrun.md
-      - Slurm: slurm.md
-      - Kubernetes: kubernetes.md
-      - Kubernetes pool: kubernetes-pool.md
-      - Kustomize: repository/deploy/kustomize/README.md
+  - Operate:
+      - Other ways to launch:
+          - launching.md
+          - Slurm: slurm.md
+          - Kubernetes: kubernetes.md
+          - Kubernetes pool: kubernetes-pool.md
+          - Kustomize: repository/deploy/kustomize/README.md
+          - deploying.md
+          - torchrun and srun: torchrun.md
       - security.md
       - checkpoints.md
       - elasticity.md
       - stops.md
       - cuda.md
+      - large-models.md
       - rdma.md
       - simulate.md
       - Monitoring: repository/deploy/monitoring/README.md
