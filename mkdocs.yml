@@ -136,7 +136,6 @@ nav:
       - benchmarks/ggrun.md
       - benchmarks/gpu-codec.md
       - benchmarks/fsdp.md
-      - benchmarks/sign-mean.md
       - benchmarks/public-programs.md
       - benchmarks/pytorch.md
       - benchmarks/frameworks.md
@@ -151,13 +150,8 @@ nav:
       - benchmarks/scale.md
       - benchmarks/link.md
       - benchmarks/distance.md
-      - benchmarks/hybrid.md
       - benchmarks/engine.md
       - benchmarks/accuracy.md
-      - benchmarks/data.md
-      - benchmarks/conformance.md
-      - benchmarks/simulate.md
-      - benchmarks/papers.md
       - benchmarks/files.md
       - benchmarks/build.md
   - Maintainers:
@@ -169,3 +163,10 @@ nav:
       - formats/coded-gradients.md
       - formats/store.md
       - Tests: repository/tests/README.md
+      - Internal benchmarks:
+          - benchmarks/simulate.md
+          - benchmarks/papers.md
+          - benchmarks/conformance.md
+          - benchmarks/sign-mean.md
+          - repository/bench/data/README.md
+          - repository/bench/hybrid/README.md
