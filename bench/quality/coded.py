@@ -16,7 +16,7 @@ from torch import Tensor, nn
 from gossipgrad._coded.mean import CodedMean, Place
 from gossipgrad._coded.noise import Noise
 from gossipgrad._coded.tiles import matrix_of
-from gossipgrad._ddp.review import is_due
+from gossipgrad._compression.decision.review import is_due
 
 EXACT_STEPS = 2  # ggrun's first steps are DDP's.
 

@@ -20,8 +20,8 @@ from torch import Tensor
 
 from ._adapter.world import world
 from ._base.errors import UsageError
-from ._ddp import setting
-from ._ddp.by_hand.routing import Call, route
+from ._compression import setting
+from ._compression.by_hand.routing import Call, route
 
 __all__ = ["all_reduce", "reduce_scatter_single", "reduce_scatter_tensor"]
 

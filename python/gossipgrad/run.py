@@ -10,7 +10,7 @@ from typing import Any
 import torch.distributed.run
 
 from ._base.errors import LaunchError
-from ._ddp.setting import (
+from ._compression.setting import (
     INDEPENDENT_VARIABLE,
     RESUME_VARIABLE,
     VARIABLE,

@@ -6,9 +6,9 @@ import statistics
 import pytest
 
 from gossipgrad import LaunchError
-from gossipgrad._ddp.review import BitsFloor, Report
-from gossipgrad._ddp.setting import fixed_bits
-from gossipgrad._ddp.tuner import DDP_BITS, Step, Tuner
+from gossipgrad._compression.decision.review import BitsFloor, Report
+from gossipgrad._compression.decision.tuner import DDP_BITS, Step, Tuner
+from gossipgrad._compression.setting import fixed_bits
 
 
 def train(tuner, link_bits, steps=400, hidden_cost=0):

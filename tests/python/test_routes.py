@@ -11,9 +11,9 @@ from test_unchanged import GGRUN, SCRIPT, TORCHRUN, TWO_BITS, on_one_machine, on
 
 from gossipgrad import LaunchError
 from gossipgrad._coded.schedule import Topology, mean_schedule
-from gossipgrad._ddp import setting
-from gossipgrad._ddp.transport.pipeline import Call
-from gossipgrad._ddp.transport.streamed import StreamedPipeline
+from gossipgrad._compression import setting
+from gossipgrad._compression.transport.pipeline import Call
+from gossipgrad._compression.transport.streamed import StreamedPipeline
 
 # isort: split
 from harness import net

@@ -8,8 +8,8 @@ from gossipgrad._coded.mean import CodedMean, Place
 from gossipgrad._coded.schedule import Topology, mean_schedule, shard_schedule
 from gossipgrad._coded.shards import CodedScatter, ScatteredSum
 from gossipgrad._coded.tiles import Matrix
-from gossipgrad._ddp.transport.pipeline import RowOrder
-from gossipgrad._ddp.transport.sites import find_topology
+from gossipgrad._compression.transport.pipeline import RowOrder
+from gossipgrad._compression.transport.sites import find_topology
 
 CPU = torch.device("cpu")
 MATRICES = [Matrix(600, 200), Matrix(9, 1)]

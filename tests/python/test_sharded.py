@@ -8,7 +8,7 @@ import pytest
 import torch
 from test_unchanged import GGRUN, TORCHRUN, TWO_BITS, on_one_machine, on_two_machines
 
-from gossipgrad._ddp.tuner import DDP_BITS, Step, Tuner
+from gossipgrad._compression.decision.tuner import DDP_BITS, Step, Tuner
 
 if torch.__version__ < "2.9":
     pytest.skip("FSDP2 has its hooks from torch 2.9 on", allow_module_level=True)

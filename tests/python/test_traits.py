@@ -15,7 +15,7 @@ import torch
 from fake_worker import Worker
 
 from gossipgrad._base import traits
-from gossipgrad._ddp.worker_link import WorkerLink
+from gossipgrad._compression.transport.worker_link import WorkerLink
 from gossipgrad._protocol.link import SocketLink
 from gossipgrad._session import data_traits
 

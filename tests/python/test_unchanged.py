@@ -16,7 +16,7 @@ import torch
 import torch.distributed as dist
 from script_cluster import BIN, ROOT, Network, Page, ScriptCluster, processes_with, sets, wait_for, why_not
 
-from gossipgrad._ddp.ranks import Ranks
+from gossipgrad._compression.transport.ranks import Ranks
 
 sys.path.append(str(ROOT / "tests/python/scripts"))
 import unchanged

@@ -21,16 +21,20 @@ from .._base.dtensor import is_sharded
 from .._base.imports import after_import
 from .._base.wrapping import wrap
 from .._coded import clipping
+from .._compression import setting, torch_private
+from .._compression.decision import optimizers, short_start
+from .._compression.decision.training import Training
+from .._compression.models import resume
+from .._compression.models.fsdp import layers
+from .._compression.models.fsdp.model import FsdpModel
+from .._compression.models.model import DdpModel, HsdpModel, Wrapped, eager
+from .._compression.setting import say
+from .._compression.transport import groups, ranks
+from .._compression.transport.workers import Workers
 from .._session import connection
-from . import groups, launchers, optimizers, ranks, resume, setting, short_start, torch_private
-from .fsdp import layers
-from .fsdp.model import FsdpModel
+from . import launchers
 from .loads import Loads
-from .models import DdpModel, HsdpModel, Wrapped, eager
 from .progress import Progress
-from .setting import say
-from .training import Training
-from .workers import Workers
 
 _UNSERVED_STEPS = 4  # of optimizers, before a program without DDP is told
 

@@ -17,8 +17,8 @@ import torch.distributed as dist
 
 from .._base.imports import after_import
 from .._base.wrapping import wrap
-from .setting import INDEPENDENT_VARIABLE, WORLD_VARIABLE, is_on
-from .workers import Workers
+from .._compression.setting import INDEPENDENT_VARIABLE, WORLD_VARIABLE, is_on
+from .._compression.transport.workers import Workers
 
 _TORCHRUN_DEFAULTS = ("PET_NNODES", "PET_NODE_RANK", "PET_MASTER_ADDR", "PET_MASTER_PORT")
 _WARM_UP_SECONDS = 60  # A program may train for so long before it makes its process group, without a warning.

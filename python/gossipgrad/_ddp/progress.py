@@ -8,12 +8,12 @@ from typing import Any
 
 from torch.distributed.constants import default_pg_timeout
 
+from .._compression.decision.optimizers import trained
+from .._compression.setting import is_job
+from .._compression.transport.workers import Workers
 from .._protocol.logged_numbers import number
 from .._protocol.messages import Request
 from .loads import Loads
-from .optimizers import trained
-from .setting import is_job
-from .workers import Workers
 
 
 def learning_rate(optimizer: Any) -> float | str:

@@ -28,8 +28,8 @@ from unchanged import Run, is_common
 
 import gossipgrad
 import gossipgrad.distributed as ours
-from gossipgrad._ddp.by_hand import link
-from gossipgrad._ddp.transport import pipeline
+from gossipgrad._compression.by_hand import link
+from gossipgrad._compression.transport import pipeline
 
 SUM, AVG = dist.ReduceOp.SUM, dist.ReduceOp.AVG
 MATRIX, FLAT = (128, 300), (70_004,)

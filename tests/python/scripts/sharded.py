@@ -70,7 +70,7 @@ class Run(unchanged.Run):
 
     def weight_bytes(self, action):
         """Returns what this rank sends to the other machine's copy."""
-        from gossipgrad._ddp.fsdp.copied_layer import CopiedLayer
+        from gossipgrad._compression.models.fsdp.copied_layer import CopiedLayer
 
         with mock.patch.object(CopiedLayer, "apply", autospec=True, side_effect=CopiedLayer.apply) as apply:
             action()
@@ -320,7 +320,7 @@ def tensor_parallel():
 @case
 def copy_on_the_host_and_one_message_at_a_time():
     """On the CPU, a clone stands in for the transfer to a GPU."""
-    from gossipgrad._ddp.fsdp import copied_layer, weight_copy
+    from gossipgrad._compression.models.fsdp import copied_layer, weight_copy
 
     transfer = mock.patch.object(copied_layer, "upload", lambda values, device: values.to(device, copy=True))
     with transfer, mock.patch.object(weight_copy, "WINDOW_BYTES", 1):

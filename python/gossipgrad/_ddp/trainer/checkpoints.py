@@ -11,8 +11,8 @@ import zipfile
 from pathlib import Path
 from typing import Any
 
-from ..setting import is_job
-from ..workers import Workers
+from ..._compression.setting import is_job
+from ..._compression.transport.workers import Workers
 from .manifest import MANIFEST, STATE, Condition, Manifest, condition, random_state, tensor_sizes
 from .peers import Peers
 

@@ -10,11 +10,11 @@ from collections.abc import Callable
 from typing import Any
 
 from ..._base.wrapping import wrap
+from ..._compression.setting import RESUME_VARIABLE, is_on
+from ..._compression.transport.workers import Workers
 from ..._protocol.messages import Request
 from ..._session import connection
 from ..progress import Progress
-from ..setting import RESUME_VARIABLE, is_on
-from ..workers import Workers
 from .checkpoints import Checkpoints
 from .notice import Notice, shield_loaders
 from .peers import Peers

@@ -12,7 +12,7 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
-from ..ranks import Ranks
+from ..._compression.transport.ranks import Ranks
 
 _groups = weakref.WeakKeyDictionary[Any, Any]()  # By default process group.
 

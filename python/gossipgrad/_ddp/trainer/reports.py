@@ -12,13 +12,13 @@ from typing import Any
 
 from transformers.trainer_callback import TrainerCallback
 
+from ..._compression.setting import is_job
+from ..._compression.torch_private import default_store
+from ..._compression.transport.worker_link import machine_ranks
+from ..._compression.transport.workers import Workers
 from ..._protocol.logged_numbers import number
 from ..._protocol.messages import Request
 from ..progress import learning_rate
-from ..setting import is_job
-from ..torch_private import default_store
-from ..worker_link import machine_ranks
-from ..workers import Workers
 
 _SAVE_SKEW_SECONDS = 10  # A machine's first rank writes the most, so the others rarely end later.
 _POLL_SECONDS = 0.01

@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Finds the end of each backward pass that averages gradients, which is a place that all ranks pass together."""
+
+from __future__ import annotations
+
+import weakref
+from collections.abc import Callable
+from typing import Any
+
+from ..timing import Moment, StepTimer
+from ..torch_private import after_backward, backward_task, is_in_backward, running_node
+from .model import Wrapped
+
+
+class BackwardPasses:
+    """Tells the timer how long DDP's all-reduce outlasts the computing, and `on_end` which models a pass has averaged.
+
+    The callbacks run on a thread of autograd, while the program's own waits.
+    """
+
+    def __init__(
+        self, timer: StepTimer, on_begin: Callable[[Wrapped], None], on_end: Callable[[list[Wrapped]], None]
+    ) -> None:
+        self._timer = timer
+        self._on_begin = on_begin
+        self._on_end = on_end
+        self._accumulating = weakref.WeakSet[Wrapped]()
+        self._collectives: dict[Wrapped, int] = {}  # of each model's group, when this pass reached it
+        self._tasks: set[int] = set()
+        self._handles: list[Any] = []
+
+    def forget_failed(self) -> None:
+        """A pass that has raised, as for want of memory, runs no callbacks."""
+        if not is_in_backward():
+            for model in self._collectives:
+                model.forget_failed()
+            self._collectives, self._tasks = {}, set()
+
+    def reach(self, model: Wrapped) -> None:
+        if model not in self._collectives:
+            self._on_begin(model)
+            self._collectives[model] = model.reductions()
+            model.has_coded = False
+            if model not in self._accumulating:
+                self._accumulating.add(model)
+                model.begin_step()
+        self._await_task()
+
+    def _await_task(self, *_: object) -> None:
+        if (task := backward_task()) not in self._tasks:
+            self._tasks.add(task)
+            after_backward(self._computed)
+
+    def _reduced(self) -> list[Wrapped]:
+        counts = self._collectives.items()
+        return [model for model, count in counts if model.has_coded or model.reductions() != count]
+
+    def _computed(self) -> None:
+        """DDP has queued its own wait behind this call, so what is queued here runs after that."""
+        begin = self._timer.now()
+        after_backward(lambda: self._ended(begin))
+
+    def _ended(self, computed: Moment) -> None:
+        outer = running_node()
+        for model in self._collectives if outer is None else ():
+            model.complete_gradients()
+        if self._reduced():
+            self._timer.add_wait(computed)
+        if outer is not None:  # a reentrant checkpoint has run a backward pass of its own
+            # Not on that node itself: earlier versions of torch ignore a hook that is added while it runs.
+            self._handles += [node.register_prehook(self._await_task) for node, _ in outer.next_functions if node]
+            return
+        while self._handles:
+            self._handles.pop().remove()
+        reduced, self._collectives, self._tasks = self._reduced(), {}, set()
+        self._accumulating.difference_update(reduced)
+        if reduced:
+            self._on_end(reduced)
