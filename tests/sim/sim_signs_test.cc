@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <set>
+#include <string>
 #include <tuple>
 #include <utility>
 #include <vector>
@@ -19,8 +20,12 @@ using ::testing::HasSubstr;
 
 constexpr size_t kLarge = 6000;  // the last tensor, and the only one that travels as signs
 
+// The parameter is the number of sites, which take the ranks in turns.
+class SignMeanSim : public testing::TestWithParam<int> {};
+INSTANTIATE_TEST_SUITE_P(Sites, SignMeanSim, testing::Values(1, 2));
+
 // Each rank is pulled to a target of its own. That is linear, so the mean is all-reduce's model.
-SimScenario Signs(int size, uint64_t steps) {
+SimScenario Signs(int size, uint64_t steps, int sites = SignMeanSim::GetParam()) {
   SimScenario scenario;
   scenario.size = size;
   scenario.steps = steps;
@@ -29,6 +34,7 @@ SimScenario Signs(int size, uint64_t steps) {
   scenario.model.blocks = {70, 300, 3, kLarge};
   scenario.model.curvature = 0.05;
   scenario.model.noise = false;
+  for (Rank r = 0; r < size; ++r) scenario.network.sites += static_cast<char>('a' + r % sites);
   return scenario;
 }
 
@@ -74,11 +80,12 @@ void OnAll(SimCluster& cluster, int size, const std::function<void(SimWorker&)>&
   ASSERT_TRUE(cluster.clock().Run(std::move(bodies)).ok());
 }
 
-TEST(SignMeanSim, EndsWithAllReducesModelAndNeverWaits) {
+TEST_P(SignMeanSim, EndsWithAllReducesModelAndNeverWaits) {
   for (const auto& [size, fragments] : {std::pair{2, 1}, {5, 1}, {5, 3}, {18, 1}}) {
     SimScenario scenario = Signs(size, 60);
     scenario.spec.fragments = fragments;
-    scenario.network = {.seed = 3, .max_delay = absl::Milliseconds(2)};
+    scenario.network.seed = 3;
+    scenario.network.max_delay = absl::Milliseconds(2);
     SimCluster cluster(scenario);
     ASSERT_TRUE(cluster.RunSteps(0, 10).ok());
     const absl::Duration waited = cluster.stats(1).waited;
@@ -92,8 +99,8 @@ TEST(SignMeanSim, EndsWithAllReducesModelAndNeverWaits) {
   }
 }
 
-TEST(SignMeanSim, SendsLittleMoreThanTwoBitsAParameter) {
-  SimScenario scenario = Signs(4, 12);
+TEST(SignMeanTraffic, SendsLittleMoreThanTwoBitsAParameter) {
+  SimScenario scenario = Signs(4, 12, 1);
   scenario.model.blocks = {64, 64, 64, 50000};
   SimCluster cluster(scenario);
   ASSERT_TRUE(cluster.RunSteps(0, 4).ok());
@@ -103,8 +110,8 @@ TEST(SignMeanSim, SendsLittleMoreThanTwoBitsAParameter) {
   EXPECT_NEAR(bits, 2 * 0.75 * 1.2, 0.2);  // a quarter of each hop stays with the worker
 }
 
-TEST(SignMeanSim, BeyondTheBoundOnLinksOnlyOwnersTalkToAll) {
-  SimCluster cluster(Signs(24, 3));
+TEST(SignMeanTraffic, BeyondTheBoundOnLinksOnlyOwnersTalkToAll) {
+  SimCluster cluster(Signs(24, 3, 1));
   std::vector<std::set<Rank>> peers(24);
   cluster.network().on_send = [&](Rank from, Rank to, const Tag& tag, ConstBytes) {
     if (tag.channel == Channel::kExchange) peers[from].insert(to);
@@ -114,8 +121,25 @@ TEST(SignMeanSim, BeyondTheBoundOnLinksOnlyOwnersTalkToAll) {
   EXPECT_EQ(std::ranges::count(peers, 16, &std::set<Rank>::size), 8);
 }
 
+TEST(SignMeanTraffic, TheBitsThatLeaveASiteDoNotGrowWithItsWorkers) {
+  for (const std::string sites : {"aab", "aaaabbbb", "aaaaaaaabbb", "abcabcabcabcabcabcabc"}) {
+    SimScenario scenario = Signs(static_cast<int>(sites.size()), 12, 1);
+    scenario.model.blocks = {64, 64, 64, 50000};
+    scenario.network.sites = sites;
+    SimCluster cluster(scenario);
+    ASSERT_TRUE(cluster.RunSteps(0, 4).ok());
+    size_t bytes = 0;
+    cluster.network().on_send = [&](Rank from, Rank to, const Tag&, ConstBytes sent) {
+      if (sites[from] == 'a' && sites[to] != 'a') bytes += sent.size();
+    };
+    ASSERT_TRUE(cluster.RunSteps(4, 8).ok());
+    EXPECT_EQ(cluster.stats(0).exchanges_done, 11) << sites;
+    EXPECT_LT(static_cast<double>(bytes) / 50000, 2.2) << sites;
+  }
+}
+
 // Each rank has a target of its own. Without the guard, each of these but the first diverges.
-TEST(SignMeanSim, IsStableWhereAllReduceIs) {
+TEST_P(SignMeanSim, IsStableWhereAllReduceIs) {
   for (const auto& [curvature, momentum] : std::vector<std::pair<float, float>>{
            {0.05, 0.9}, {1.9, 0}, {0.6, 0.9}, {1.5, 0.9}, {3.4, 0.9}}) {
     SimScenario scenario = Signs(4, 200);
@@ -145,7 +169,7 @@ TEST(SignMeanSim, IsStableWhereAllReduceIs) {
 }
 
 // A batch passes the error of one value on to the gradients of the others, as noise.
-TEST(SignMeanSim, IsStableWhereAFewValuesOfABlockHaveAHighCurvature) {
+TEST_P(SignMeanSim, IsStableWhereAFewValuesOfABlockHaveAHighCurvature) {
   SimScenario scenario = Signs(4, 200);
   scenario.model.curvature = 0;
   SimCluster cluster(scenario);
@@ -169,7 +193,7 @@ TEST(SignMeanSim, IsStableWhereAFewValuesOfABlockHaveAHighCurvature) {
   EXPECT_LT(Rms(Large(cluster, 0), bottom), 0.2 * Rms(Start(scenario), bottom));
 }
 
-TEST(SignMeanSim, ATensorThatIsClampedAboveZeroStaysPositive) {
+TEST_P(SignMeanSim, ATensorThatIsClampedAboveZeroStaysPositive) {
   SimCluster cluster(Signs(3, 30));
   for (Rank r = 0; r < 3; ++r) {
     cluster.worker(r).after_block = [&, r](BlockIndex) {
@@ -181,7 +205,7 @@ TEST(SignMeanSim, ATensorThatIsClampedAboveZeroStaysPositive) {
   EXPECT_GT(std::ranges::min(Large(cluster, 0)), 0);
 }
 
-TEST(SignMeanSim, ASlowSwingOfHighMomentumDiesDown) {
+TEST_P(SignMeanSim, ASlowSwingOfHighMomentumDiesDown) {
   SimScenario scenario = Signs(8, 500);
   scenario.model.curvature = 0;
   SimCluster cluster(scenario);
@@ -203,7 +227,7 @@ TEST(SignMeanSim, ASlowSwingOfHighMomentumDiesDown) {
 }
 
 // Nobody applies the mask again, as in a script that gives zeros no gradient.
-TEST(SignMeanSim, ValuesThatAllPruneOnceNeverLeaveZero) {
+TEST_P(SignMeanSim, ValuesThatAllPruneOnceNeverLeaveZero) {
   for (const auto& [fragments, pruned_at] : {std::pair{1, 10u}, {1, 19u}, {3, 10u}, {3, 19u}}) {
     SimScenario scenario = Signs(3, 20);
     scenario.spec.fragments = fragments;
@@ -226,7 +250,7 @@ TEST(SignMeanSim, ValuesThatAllPruneOnceNeverLeaveZero) {
 }
 
 // As rare rows of an embedding that must not be negative.
-TEST(SignMeanSim, AClampedValueFollowsTheOneWorkerThatTrainsIt) {
+TEST_P(SignMeanSim, AClampedValueFollowsTheOneWorkerThatTrainsIt) {
   SimScenario scenario = Signs(4, 100);
   scenario.model.curvature = 0;
   SimCluster cluster(scenario);
@@ -245,7 +269,7 @@ TEST(SignMeanSim, AClampedValueFollowsTheOneWorkerThatTrainsIt) {
   EXPECT_LT(Rms(Large(cluster, 0), wanted), 0.02);
 }
 
-TEST(SignMeanSim, FrozenValuesKeepTheirBitsAndPrunedOnesStayZero) {
+TEST_P(SignMeanSim, FrozenValuesKeepTheirBitsAndPrunedOnesStayZero) {
   const SimScenario scenario = Signs(4, 80);
   const std::vector<float> start = Start(scenario);
   SimCluster cluster(scenario);
@@ -273,7 +297,7 @@ TEST(SignMeanSim, FrozenValuesKeepTheirBitsAndPrunedOnesStayZero) {
   EXPECT_LT(missed, 0.1 * moved);
 }
 
-TEST(SignMeanSim, UnitingGivesAllTheSameBitsForAFractionOfAModel) {
+TEST_P(SignMeanSim, UnitingGivesAllTheSameBitsForAFractionOfAModel) {
   SimScenario scenario = Signs(5, 30);
   scenario.model.blocks = {70, 300, 3, 40000};
   scenario.model.buffer_floats = 4;
@@ -291,10 +315,11 @@ TEST(SignMeanSim, UnitingGivesAllTheSameBitsForAFractionOfAModel) {
     EXPECT_FLOAT_EQ(cluster.worker(r).arena().buffers()[0], 10);
   }
   EXPECT_LT(bytes, 0.4 * sizeof(float) * 40000);
-  EXPECT_LT(Miss(cluster, scenario), 0.03);
+  EXPECT_LT(Miss(cluster, scenario),
+            GetParam() == 1 ? 0.03 : 0.035);  // A gateway rounds once more.
 }
 
-TEST(SignMeanSim, AnchorsThatDifferCostOnlyTheirPieces) {
+TEST_P(SignMeanSim, AnchorsThatDifferCostOnlyTheirPieces) {
   SimScenario scenario = Signs(3, 0);
   scenario.model.blocks = {70, 300, 3, 40000};
   SimCluster cluster(scenario);
@@ -312,7 +337,7 @@ TEST(SignMeanSim, AnchorsThatDifferCostOnlyTheirPieces) {
 }
 
 // A missed answer moves the values of a block up and down by one scale, so its errors often cancel.
-TEST(SignMeanSim, AnchorsWhoseDifferencesCancelAreMadeEqual) {
+TEST_P(SignMeanSim, AnchorsWhoseDifferencesCancelAreMadeEqual) {
   const std::pair<float, float> changed[] = {{1.125f, 1.625f}, {1.5f, 1.25f}, {-1.25f, -1.5f}};
   for (const auto& values : changed) {
     SimCluster cluster(Signs(2, 0));
@@ -324,7 +349,7 @@ TEST(SignMeanSim, AnchorsWhoseDifferencesCancelAreMadeEqual) {
   }
 }
 
-TEST(SignMeanSim, AStalledWorkerCostsOneDeadlineAndLosesNoProgress) {
+TEST_P(SignMeanSim, AStalledWorkerCostsOneDeadlineAndLosesNoProgress) {
   SimScenario scenario = Signs(4, 120);
   scenario.compute = [](Rank rank, uint64_t step) {
     return absl::Milliseconds(rank == 2 && step == 10 ? 1000 : 10);
@@ -337,7 +362,7 @@ TEST(SignMeanSim, AStalledWorkerCostsOneDeadlineAndLosesNoProgress) {
   EXPECT_THAT(cluster.worker(0).incidents()[0].detail, HasSubstr("left out rank 2"));
 }
 
-TEST(SignMeanSim, BesideASlowWorkerTheOthersKeepTheirPaceAndItOwnsNothing) {
+TEST_P(SignMeanSim, BesideASlowWorkerTheOthersKeepTheirPaceAndItOwnsNothing) {
   SimScenario scenario = Signs(4, 60);
   scenario.model.no_wait = true;
   scenario.model.shares = {64, 13, 64, 64};
@@ -356,7 +381,7 @@ TEST(SignMeanSim, BesideASlowWorkerTheOthersKeepTheirPaceAndItOwnsNothing) {
   EXPECT_GE(cluster.stats(0).exchanges_done, 57);
 }
 
-TEST(SignMeanSim, ALostOwnerOrMessageEndsTheViewBetweenTwoSteps) {
+TEST_P(SignMeanSim, ALostOwnerOrMessageEndsTheViewBetweenTwoSteps) {
   for (const auto kind : {SimFate::kArrives, SimFate::kVanishes, SimFate::kIsCorrupt}) {
     SimCluster cluster(Signs(3, 1000));
     cluster.network().fate = [&](Rank from, Rank to, const Tag& tag) {
@@ -371,7 +396,7 @@ TEST(SignMeanSim, ALostOwnerOrMessageEndsTheViewBetweenTwoSteps) {
   }
 }
 
-TEST(SignMeanSim, AWildWorkerIsRefusedAndThenCountsAsDiverged) {
+TEST_P(SignMeanSim, AWildWorkerIsRefusedAndThenCountsAsDiverged) {
   for (const float wild : {1e6f, NAN}) {
     SimCluster cluster(Signs(3, 20));
     cluster.worker(1).after_block = [&](BlockIndex) {

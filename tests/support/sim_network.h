@@ -27,6 +27,7 @@ struct SimNetworkOptions {
   double drop_share = 0;                // of the messages, that vanish
   bool rendezvous = false;              // a Send ends only when its Recv is posted
   std::vector<std::string> hosts = {};  // by rank; empty: each has its own
+  std::string sites = {};               // A letter for each rank, if they have that label.
 };
 
 // What happens to one message.

@@ -14,6 +14,6 @@ gg_library(worker/exchange
        messaging/block_kinds.cc messaging/inbox.cc messaging/inflight.cc messaging/outbox.cc messaging/round_notes.cc
        messaging/stream_order.cc messaging/traffic.cc messaging/units.cc
        signs/anchors.cc signs/host_replica.cc signs/layout.cc signs/links.cc signs/message.cc signs/owner.cc signs/rule.cc
-       signs/start_weights.cc
+       signs/roles.cc signs/start_weights.cc
   DEPS core core/spec core/schedule core/metrics platform kernels kernels/codec worker/arena worker/transport worker/wire worker/collective
   ABSL any_invocable function_ref status statusor strings time)

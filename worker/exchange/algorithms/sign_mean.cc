@@ -249,7 +249,7 @@ class SignMean final : public ExchangeStrategy, public StragglerControl {
           answers[owner].pop_front();
           included |= answer->verdict(context_.rank) == SignVerdict::kIncluded;
           refused |= answer->verdict(context_.rank) == SignVerdict::kRefused;
-          Study(*answer);
+          Study(*answer, owner);
         }
         Unpack(answer.get(), roles_.strip(fragment, owner));
       }
@@ -289,7 +289,7 @@ class SignMean final : public ExchangeStrategy, public StragglerControl {
   }
 
   // Follows the others' rounds, and names the members that this worker has waited for in vain.
-  void Study(const SignMessage& answer) {
+  void Study(const SignMessage& answer, size_t owner) {
     const SignHeader header = answer.header();
     wants_more_ = header.wants_more != 0;
     if (header.kind == SignHeader::kUniting) {
@@ -299,6 +299,9 @@ class SignMean final : public ExchangeStrategy, public StragglerControl {
     round_ = std::max(round_, header.round + 1);
     if (context_.no_wait || answer.verdict(context_.rank) == SignVerdict::kAbsent) return;
     for (Rank r = 0; r < context_.size; ++r) {
+      // A gateway that waits for a late member makes its whole site miss the others' answer.
+      if (roles_.IsBehindGateway(owner, r) || roles_.IsBehindGateway(owner, context_.rank))
+        continue;
       const bool absent = answer.verdict(r) == SignVerdict::kAbsent;
       if (absent && !named_[r] && hurried_at_.has_value()) {
         context_.metrics->Add(CounterId::kGossipSkipped, 1, SkipReasonName(SkipReason::kLate));

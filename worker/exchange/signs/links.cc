@@ -4,10 +4,10 @@
 #include <algorithm>
 #include <cmath>
 #include <limits>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "core/spec/exchange/signs.h"
 #include "platform/affinity.h"
 #include "platform/cpu_quota.h"
 #include "worker/transport/member_name.h"
@@ -16,21 +16,10 @@
 namespace gg {
 namespace {
 
-// Each kind is numbered from 0 for each pair of ranks.
-Tag SignMessageTag(uint64_t number) {
-  return {Channel::kExchange, number, kMayBeShort | 0};
-}
-Tag SignAnswerTag(uint64_t number) {
-  return {Channel::kExchange, number, kMayBeShort | 1};
-}
-Tag SignNoteTag(uint64_t number) {
-  return {Channel::kExchange, number, 2};
-}
+constexpr int kSignLaneShift = 8;  // The lower blocks of a tag also have other uses.
 // Any other note is the number of messages that its sender has sent.
 constexpr uint64_t kLeavingNote = std::numeric_limits<uint64_t>::max();
 
-// Of the fastest worker's share of the samples: to own blocks, and to be waited for.
-constexpr double kOwnerShare = 0.5, kFastShare = 0.875;
 // A member may fall behind by so many answers, or by more if they fit into so many bytes.
 constexpr size_t kMinBacklog = 32, kBacklogBytes = 256 << 20, kMaxBacklog = 4096;
 // A completion must not block, and an answer to so many bytes takes a fraction of a millisecond.
@@ -53,26 +42,6 @@ int CpusForAnswers() {
 
 }  // namespace
 
-SignRoles::SignRoles(const ExchangeContext& context, const SignLayout& layout) {
-  const std::vector<int64_t>& shares = context.shares;
-  const auto most = static_cast<double>(shares.empty() ? 0 : std::ranges::max(shares));
-  const auto has_share = [&](Rank rank, double least) {
-    return shares.empty() || static_cast<double>(shares[rank]) >= least * most;
-  };
-  std::vector<Rank> fit;
-  for (Rank rank = 0; rank < context.size; ++rank) {
-    fast.push_back(has_share(rank, kFastShare));
-    if (has_share(rank, kOwnerShare)) fit.push_back(rank);
-  }
-  const size_t blocks = layout.all().end;
-  const size_t parts = std::min(blocks, static_cast<size_t>(context.spec.fragments));
-  const size_t count =
-      std::min({fit.size(), static_cast<size_t>(SignOwners(context.size)), blocks / parts});
-  // Evenly spread, since neighbouring ranks tend to share a host.
-  for (size_t i = 0; i < count; ++i) owners.push_back(fit[i * fit.size() / count]);
-  strips = layout.Split(parts * count);
-}
-
 SignLinks::SignLinks(const ExchangeContext& context, std::shared_ptr<const SignLayout> layout)
     : group_(*context.group),
       clock_(*context.clock),
@@ -80,31 +49,52 @@ SignLinks::SignLinks(const ExchangeContext& context, std::shared_ptr<const SignL
       roles_(context, *layout_),
       rank_(context.rank),
       size_(static_cast<size_t>(context.size)),
-      own_index_(std::ranges::find(roles_.owners, rank_) - roles_.owners.begin()),
       norm_limit_(context.spec.norm_limit),
       capacity_(LargestSignMessage(*layout_, roles_, size_)),
       max_backlog_(
           std::clamp(kBacklogBytes / capacity_ / roles_.owners.size(), kMinBacklog, kMaxBacklog)),
       pool_(std::make_shared<SignMessagePool>(capacity_, 3 * size_)),
-      notes_sent_(roles_.owners.size()),
-      streams_(roles_.owners.size()),
-      answers_(roles_.owners.size()),
-      clients_(size_) {}
+      answers_(roles_.owners.size()) {
+  for (size_t owner = 0; owner < roles_.owners.size(); ++owner) {
+    const Rank server = roles_.server(owner, rank_);
+    streams_.push_back({.peer = server == rank_ ? roles_.owners[owner] : server});
+  }
+}
+
+Tag SignLinks::TagOf(Lane lane, size_t owner, uint64_t number) const {
+  uint32_t block = static_cast<uint32_t>(lane) | (lane == Lane::kNote ? 0 : kMayBeShort);
+  // Without gateways, the ranks already tell the owner, and earlier releases expect no more.
+  if (roles_.has_gateways()) block |= static_cast<uint32_t>(owner) << kSignLaneShift;
+  return {Channel::kExchange, number, block};
+}
+
+SignLinks::Service SignLinks::MakeService(size_t owner, double model_norm) const {
+  std::vector<BlockRange> strips;
+  for (size_t f = 0; f < roles_.fragments(); ++f) strips.push_back(roles_.strip(f, owner));
+  const std::vector<SignSender> senders = roles_.SendersOf(owner, rank_);
+  // By all members, not by those included: the mean of the replicas then stays what it was.
+  const float factor = Owns(owner) ? 1 / static_cast<float>(size_) : 1;
+  Service service = {
+      SignOwner(layout_, std::move(strips), senders, factor, norm_limit_, model_norm)};
+  for (Rank from = 0; from < std::ssize(senders); ++from) {
+    if (from != rank_ && senders[from].members > 0) service.clients[from].role = senders[from];
+  }
+  return service;
+}
 
 void SignLinks::Start(double model_norm) {
   group_.KeepLinks();
   MutexLock lock(&monitor_.mu);
   for (size_t owner = 0; owner < roles_.owners.size(); ++owner) {
-    if (owner != own_index_) ExpectAnswer(owner);
+    if (!Owns(owner)) ExpectAnswer(owner);
+    if (roles_.server(owner, rank_) == rank_)
+      services_.emplace(owner, MakeService(owner, model_norm));
   }
-  if (own_index_ == roles_.owners.size()) return;
-  std::vector<BlockRange> strips;
-  for (size_t f = 0; f < roles_.fragments(); ++f) strips.push_back(roles_.strip(f, own_index_));
-  owner_.emplace(layout_, std::move(strips), roles_.fast, norm_limit_, model_norm);
-  for (Rank from = 0; from < static_cast<Rank>(size_); ++from) {
-    if (from == rank_) continue;
-    ExpectMessage(from);
-    ExpectNote(from);
+  for (const auto& [owner, service] : services_) {
+    for (const auto& [from, client] : service.clients) {
+      ExpectMessage(owner, from);
+      ExpectNote(owner, from);
+    }
   }
 }
 
@@ -137,10 +127,9 @@ std::map<Rank, CollectiveTraffic> SignLinks::TakeTraffic() {
 
 void SignLinks::Send(SignHeader header, SignSlot own) {
   const size_t owners = roles_.owners.size();
-  uint64_t number = 0;
   {
     MutexLock lock(&monitor_.mu);
-    number = sent_++;
+    ++sent_;
     for (AnswerStream& stream : streams_) stream.answered = false;
   }
   for (size_t i = 1; i <= owners; ++i) {
@@ -154,23 +143,31 @@ void SignLinks::Send(SignHeader header, SignSlot own) {
         writer.Write(block, {*layout_, own, block});
     }
     MutexLock lock(&monitor_.mu);
-    if (owner == own_index_) {
-      owner_->Receive(rank_, message);
-      continue;
+    if (services_.contains(owner)) {
+      services_.at(owner).sums.Receive(rank_, message);
+    } else {
+      SendMessage(owner, message);
     }
-    CountSent(roles_.owners[owner], *message);
-    // A failure shows as an answer that fails or does not come.
-    group_.Send(roles_.owners[owner], SignMessageTag(number), message->bytes(),
-                [message](const absl::Status&) {});
   }
   Wake();
 }
 
+void SignLinks::SendMessage(size_t owner, const std::shared_ptr<const SignMessage>& message) {
+  AnswerStream& stream = streams_[owner];
+  CountSent(stream.peer, *message);
+  // A failure shows as an answer that fails or does not come.
+  group_.Send(stream.peer, TagOf(Lane::kMessage, owner, stream.sent++), message->bytes(),
+              [message](const absl::Status&) {});
+}
+
+void SignLinks::TellServer(size_t owner, uint64_t note) {
+  services_.contains(owner) ? OnNote(owner, rank_, note) : SendNote(owner, note);
+}
+
 void SignLinks::SendNote(size_t owner, uint64_t note) {
-  if (owner == own_index_) return OnNote(rank_, note);
   auto lent = std::make_unique<uint64_t>(note);
   const ConstBytes bytes(reinterpret_cast<const uint8_t*>(lent.get()), sizeof(note));
-  group_.Send(roles_.owners[owner], SignNoteTag(notes_sent_[owner]++), bytes,
+  group_.Send(streams_[owner].peer, TagOf(Lane::kNote, owner, streams_[owner].notes++), bytes,
               [lent = std::move(lent)](const absl::Status&) {});
 }
 
@@ -178,7 +175,7 @@ void SignLinks::Hurry() {
   {
     MutexLock lock(&monitor_.mu);
     for (size_t owner = 0; owner < streams_.size(); ++owner) {
-      if (!streams_[owner].answered) SendNote(owner, sent_);
+      if (!streams_[owner].answered) TellServer(owner, sent_);
     }
   }
   Wake();
@@ -188,7 +185,7 @@ void SignLinks::Leave() {
   {
     MutexLock lock(&monitor_.mu);
     for (size_t owner = 0; owner < streams_.size(); ++owner) {
-      if (!streams_[owner].ended) SendNote(owner, kLeavingNote);
+      if (!streams_[owner].ended) TellServer(owner, kLeavingNote);
     }
   }
   Wake();
@@ -196,22 +193,26 @@ void SignLinks::Leave() {
 
 void SignLinks::ExpectAnswer(size_t owner) {
   const std::shared_ptr<SignMessage> answer = pool_->Take();
-  group_.Recv(roles_.owners[owner], SignAnswerTag(streams_[owner].received++), answer->room(),
-              [self = shared_from_this(), owner, answer](absl::Status status) {
+  const Rank peer = streams_[owner].peer;
+  group_.Recv(peer, TagOf(Lane::kAnswer, owner, streams_[owner].received++), answer->room(),
+              [self = shared_from_this(), owner, peer, answer](absl::Status status) {
                 if (absl::IsCancelled(status)) return;  // the group is being destroyed
                 const SignHeader::Kind kind = answer->header().kind;
                 if (status.ok() && kind != SignHeader::kEnd && kind != SignHeader::kDropped &&
                     !self->IsValid(*answer, owner, self->size_)) {
                   status = absl::DataLossError("its answer is malformed");
                 }
-                MutexLock lock(&self->monitor_.mu);
-                if (!status.ok()) {
+                const bool is_gateway = self->roles_.server(owner, self->rank_) == self->rank_;
+                if (MutexLock lock(&self->monitor_.mu); status.ok()) {
+                  self->CountReceived(peer, *answer);
+                  self->Broadcast(owner, answer);
+                  if (!self->streams_[owner].ended) self->ExpectAnswer(owner);
+                } else {
                   self->streams_[owner].ended = true;
-                  return self->Fail(self->roles_.owners[owner], status);
+                  self->Fail(peer, status);
+                  if (is_gateway) self->Broadcast(owner, self->Marker(SignHeader::kEnd));
                 }
-                self->CountReceived(self->roles_.owners[owner], *answer);
-                self->OnAnswer(owner, answer);
-                if (!self->streams_[owner].ended) self->ExpectAnswer(owner);
+                if (is_gateway) self->Wake();
               });
 }
 
@@ -244,10 +245,14 @@ SignLinks::State SignLinks::Await(absl::FunctionRef<bool(const AnswerStream&)> i
     absl::Duration silence = absl::InfiniteDuration();
     for (size_t owner = 0; owner < streams_.size(); ++owner) {
       if (is_done(streams_[owner])) continue;
-      state.missing.push_back(roles_.owners[owner]);
-      if (owner != own_index_)
-        silence = std::min(silence, group_.Silence(roles_.owners[owner], Channel::kExchange));
+      const Rank peer = streams_[owner].peer;
+      for (const Rank rank : {roles_.owners[owner], peer}) {
+        if (std::ranges::count(state.missing, rank) == 0) state.missing.push_back(rank);
+      }
+      if (peer != rank_) silence = std::min(silence, group_.Silence(peer, Channel::kExchange));
     }
+    // A gateway is silent while its sum and the answer cross the slow link.
+    if (roles_.has_gateways()) silence = group_.OwnSilence(Channel::kExchange);
     if (ended || !extends || silence >= timeout) return state;
     deadline = clock_.Now() + timeout - silence;
   }
@@ -291,18 +296,21 @@ void SignLinks::StopWaiting() {
   monitor_.changed.NotifyAll();
 }
 
-void SignLinks::ExpectMessage(Rank from) {
+void SignLinks::ExpectMessage(size_t owner, Rank from) {
+  Client& client = services_.at(owner).clients.at(from);
+  const size_t verdicts = client.role.is_gateway() ? size_ : 0;
   const std::shared_ptr<SignMessage> message = pool_->Take();
-  group_.Recv(from, SignMessageTag(clients_[from].received++), message->room(),
-              [self = shared_from_this(), from, message](absl::Status status) {
+  group_.Recv(from, TagOf(Lane::kMessage, owner, client.received++), message->room(),
+              [self = shared_from_this(), owner, from, verdicts, message](absl::Status status) {
                 if (absl::IsCancelled(status)) return;
-                if (status.ok() && !self->IsValid(*message, self->own_index_, 0))
+                if (status.ok() && !self->IsValid(*message, owner, verdicts))
                   status = absl::DataLossError("its message is malformed");
                 if (MutexLock lock(&self->monitor_.mu); status.ok()) {
                   self->CountReceived(from, *message);
-                  self->owner_->Receive(from, message);
+                  self->services_.at(owner).sums.Receive(from, message);
                 } else if (absl::IsUnavailable(status)) {
-                  self->owner_->Lose(from);  // if it is alive, it asks for a new view
+                  // If it is alive, it asks for a new view.
+                  self->services_.at(owner).sums.Lose(from);
                 } else {
                   self->Fail(from, status);
                 }
@@ -310,32 +318,33 @@ void SignLinks::ExpectMessage(Rank from) {
               });
 }
 
-void SignLinks::ExpectNote(Rank from) {
-  Client& client = clients_[from];
-  group_.Recv(from, SignNoteTag(client.notes++),
+void SignLinks::ExpectNote(size_t owner, Rank from) {
+  Client& client = services_.at(owner).clients.at(from);
+  group_.Recv(from, TagOf(Lane::kNote, owner, client.notes++),
               {reinterpret_cast<uint8_t*>(&client.note), sizeof(client.note)},
-              [self = shared_from_this(), from](const absl::Status& status) {
+              [self = shared_from_this(), owner, from, &client](const absl::Status& status) {
                 if (absl::IsCancelled(status) || absl::IsUnavailable(status)) return;
                 {
                   MutexLock lock(&self->monitor_.mu);
                   if (!status.ok()) return self->Fail(from, status);
-                  self->OnNote(from, self->clients_[from].note);
-                  if (!self->ending_) self->ExpectNote(from);
+                  self->OnNote(owner, from, client.note);
+                  if (!self->services_.at(owner).ending) self->ExpectNote(owner, from);
                 }
                 self->Wake();
               });
 }
 
-void SignLinks::OnNote(Rank from, uint64_t note) {
-  if (note == kLeavingNote) {
-    ending_ = true;
-  } else {
-    owner_->Hurry(from, note);
+void SignLinks::OnNote(size_t owner, Rank from, uint64_t note) {
+  Service& service = services_.at(owner);
+  if (note != kLeavingNote) {
+    service.sums.Hurry(from, note);
+  } else if (!std::exchange(service.ending, true) && !Owns(owner)) {
+    SendNote(owner, kLeavingNote);
   }
 }
 
 void SignLinks::Wake() {
-  if (MutexLock lock(&monitor_.mu); !owner_.has_value() || std::exchange(serving_, true)) return;
+  if (MutexLock lock(&monitor_.mu); services_.empty() || std::exchange(serving_, true)) return;
   const auto serve = [self = shared_from_this()](const absl::Status&) {
     self->Serve(CpusForAnswers());
   };
@@ -343,30 +352,52 @@ void SignLinks::Wake() {
 }
 
 void SignLinks::Serve(int cpus) {
-  monitor_.mu.Lock();
-  while (!streams_[own_index_].ended) {
-    if (ending_) {
-      Broadcast(Marker(SignHeader::kEnd));
-      break;
-    }
-    // On a link that is full, messages gather for one answer instead of each getting its own.
-    const auto busy =
-        std::ranges::count_if(clients_, [](const Client& c) { return c.in_flight > 0; });
-    if (2 * static_cast<size_t>(busy) >= size_) break;
-    std::optional<SignOwner::Batch> batch = owner_->TakeDue();
-    if (!batch.has_value()) break;
-    monitor_.mu.Unlock();
-    const std::shared_ptr<SignMessage> answer = pool_->Take();
-    owner_->Answer(*batch, cpus, *answer);
-    batch->included.clear();
-    monitor_.mu.Lock();
-    for (Rank from = 0; from < static_cast<Rank>(size_); ++from) {
-      if (from != rank_ && batch->verdicts[from] != SignVerdict::kAbsent) ExpectMessage(from);
-    }
-    Broadcast(answer);
+  MutexLock lock(&monitor_.mu);
+  for (bool has_sent = true; has_sent;) {
+    has_sent = false;
+    for (auto& [owner, service] : services_) has_sent |= ServeOnce(owner, service, cpus);
   }
   serving_ = false;
+}
+
+bool SignLinks::IsCongested(const Service& service) const {
+  size_t busy = 0;
+  for (const auto& [rank, client] : service.clients)
+    busy += client.in_flight > 0 ? client.role.members : 0;
+  return 2 * busy >= size_;
+}
+
+bool SignLinks::ServeOnce(size_t owner, Service& service, int cpus) {
+  if (streams_[owner].ended) return false;
+  if (service.ending) {
+    if (Owns(owner)) Broadcast(owner, Marker(SignHeader::kEnd));
+    return Owns(owner);
+  }
+  if (!service.unanswered.empty()) {
+    if (!service.sums.IsHurried() || std::exchange(service.has_hurried, true)) return false;
+    SendNote(owner, streams_[owner].sent);
+    return true;
+  }
+  // On a link that is full, messages gather for one answer instead of each getting its own.
+  if (Owns(owner) && IsCongested(service)) return false;
+  std::optional<SignOwner::Batch> batch = service.sums.TakeDue();
+  if (!batch.has_value()) return false;
   monitor_.mu.Unlock();
+  const std::shared_ptr<SignMessage> sum = pool_->Take();
+  service.sums.Answer(*batch, cpus, *sum);
+  batch->included.clear();
+  monitor_.mu.Lock();
+  for (const Rank from : batch->senders) {
+    if (from != rank_) ExpectMessage(owner, from);
+  }
+  if (Owns(owner)) {
+    Broadcast(owner, sum);
+  } else {
+    service.unanswered = std::move(batch->senders);
+    service.has_hurried = false;
+    SendMessage(owner, sum);
+  }
+  return true;
 }
 
 std::shared_ptr<const SignMessage> SignLinks::Marker(SignHeader::Kind kind) const {
@@ -375,26 +406,33 @@ std::shared_ptr<const SignMessage> SignLinks::Marker(SignHeader::Kind kind) cons
   return marker;
 }
 
-void SignLinks::Broadcast(const std::shared_ptr<const SignMessage>& answer) {
+void SignLinks::Broadcast(size_t owner, const std::shared_ptr<const SignMessage>& answer) {
+  if (!services_.contains(owner)) return OnAnswer(owner, answer);
+  Service& service = services_.at(owner);
+  if (answer->header().kind <= SignHeader::kUniting) {
+    std::erase_if(service.unanswered,
+                  [&](Rank member) { return answer->verdict(member) != SignVerdict::kAbsent; });
+  }
   for (size_t i = 1; i < size_; ++i) {
     const auto to = static_cast<Rank>((static_cast<size_t>(rank_) + i) % size_);
-    Client& client = clients_[to];
+    if (!service.clients.contains(to)) continue;
+    Client& client = service.clients.at(to);
     if (client.dropped) continue;
     client.dropped = client.in_flight++ >= max_backlog_;
     const auto message = client.dropped ? Marker(SignHeader::kDropped) : answer;
     CountSent(to, *message);
-    group_.Send(to, SignAnswerTag(client.sent++), message->bytes(),
-                [self = shared_from_this(), to, message](const absl::Status& status) {
+    group_.Send(to, TagOf(Lane::kAnswer, owner, client.sent++), message->bytes(),
+                [self = shared_from_this(), &client, message](const absl::Status& status) {
                   if (absl::IsCancelled(status)) return;
                   {
                     MutexLock lock(&self->monitor_.mu);
-                    --self->clients_[to].in_flight;
-                    self->clients_[to].dropped |= !status.ok();
+                    --client.in_flight;
+                    client.dropped |= !status.ok();
                   }
                   self->Wake();
                 });
   }
-  OnAnswer(own_index_, answer);
+  OnAnswer(owner, answer);
 }
 
 }  // namespace gg

@@ -28,7 +28,7 @@ struct SignHeader {
   };
   uint64_t bytes = 0;  // with the header
   uint64_t round = 0;  // of an answer: the latest of its messages
-  float norm = 0;      // of the member's messages to all owners together
+  float norm = 0;      // of the member's messages to all owners together; of a sum: the largest
   uint16_t fragment = 0;
   Kind kind = kTraining;
   uint8_t wants_more = 0;  // while uniting; of an answer: any member does

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <array>
 #include <deque>
+#include <limits>
 #include <thread>
 #include <utility>
 
@@ -12,12 +13,14 @@
 namespace gg {
 
 SignOwner::SignOwner(std::shared_ptr<const SignLayout> layout, std::vector<BlockRange> strips,
-                     const std::vector<bool>& fast, double norm_limit, double model_norm)
+                     const std::vector<SignSender>& senders, float factor, double norm_limit,
+                     double model_norm)
     : layout_(std::move(layout)),
       strips_(std::move(strips)),
+      factor_(factor),
       norm_limit_(norm_limit),
       usual_norm_(model_norm) {
-  for (const bool is_fast : fast) members_.push_back({.fast = is_fast, .awaited = is_fast});
+  for (const SignSender role : senders) members_.push_back({.role = role, .awaited = role.fast});
   for (const BlockRange strip : strips_) blocks_.emplace_back(strip.end - strip.begin);
 }
 
@@ -26,7 +29,14 @@ void SignOwner::Receive(Rank from, std::shared_ptr<const SignMessage> message) {
   sender.message = std::move(message);
   ++sender.received;
   // A member that was left out must keep pace for a step, or each of its steps would cost a deadline.
-  sender.awaited |= sender.fast && answers_ <= sender.answered_at + 1;
+  sender.awaited |= sender.role.fast && answers_ <= sender.answered_at + 1;
+}
+
+bool SignOwner::IsHurried() const {
+  return std::ranges::any_of(members_, [this](const Sender& sender) {
+    const bool waits = sender.message != nullptr || sender.answered_at == answers_;
+    return waits && sender.received > 0 && sender.hurries_at == sender.received;
+  });
 }
 
 bool SignOwner::IsDue() {
@@ -36,7 +46,7 @@ bool SignOwner::IsDue() {
   if (std::ranges::any_of(members_, hurries)) {
     for (Sender& sender : members_)
       sender.awaited =
-          sender.message != nullptr && (sender.awaited || (sender.fast && hurries(sender)));
+          sender.message != nullptr && (sender.awaited || (sender.role.fast && hurries(sender)));
   }
   return std::ranges::none_of(
       members_, [](const Sender& sender) { return sender.awaited && sender.message == nullptr; });
@@ -48,15 +58,18 @@ std::optional<SignOwner::Batch> SignOwner::TakeDue() {
       return sender.message != nullptr && sender.message->header().kind == kind;
     };
   };
-  const bool unites = std::ranges::all_of(members_, is(SignHeader::kUniting));
+  const bool unites = std::ranges::all_of(members_, [&](const Sender& sender) {
+    return sender.role.members == 0 || is(SignHeader::kUniting)(sender);
+  });
   const auto first =
-      unites ? members_.begin() : std::ranges::find_if(members_, is(SignHeader::kTraining));
+      std::ranges::find_if(members_, is(unites ? SignHeader::kUniting : SignHeader::kTraining));
   if (first == members_.end() || !IsDue()) return std::nullopt;
   const SignHeader wanted = first->message->header();
   Batch batch = {{.fragment = wanted.fragment, .kind = wanted.kind}, {}, {}};
   ++answers_;
-  for (Sender& sender : members_) {
-    batch.verdicts.push_back(SignVerdict::kAbsent);
+  batch.verdicts.assign(members_.size(), SignVerdict::kAbsent);
+  for (Rank from = 0; from < std::ssize(members_); ++from) {
+    Sender& sender = members_[from];
     if (!is(wanted.kind)(sender)) continue;
     const SignHeader header = sender.message->header();
     batch.header.round = std::max(batch.header.round, header.round);
@@ -65,31 +78,44 @@ std::optional<SignOwner::Batch> SignOwner::TakeDue() {
       continue;
     }
     batch.header.wants_more |= header.wants_more;
-    batch.verdicts.back() = SignVerdict::kIncluded;
-    batch.included.push_back(std::move(sender.message));
+    batch.senders.push_back(from);
     sender.answered_at = answers_;
-    sender.awaited |= unites && sender.fast;
+    sender.awaited |= unites && sender.role.fast;
   }
-  if (!unites && norm_limit_ > 0) Judge(batch);
+  const double max_norm = MaxNorm(batch);
+  for (const Rank from : batch.senders) Take(from, max_norm, batch);
   return batch;
 }
 
-void SignOwner::Judge(Batch& batch) {
+double SignOwner::MaxNorm(const Batch& batch) {
+  constexpr double kAny = std::numeric_limits<double>::infinity();
+  if (batch.header.kind == SignHeader::kUniting || norm_limit_ <= 0) return kAny;
   std::vector<float> norms;
-  for (const auto& message : batch.included) norms.push_back(message->header().norm);
-  if (std::vector sorted = norms; sorted.size() > 1) {
-    std::ranges::sort(sorted);
-    usual_norm_ = std::max<double>(usual_norm_, sorted[(sorted.size() - 1) / 2]);
+  for (const Rank from : batch.senders) norms.push_back(members_[from].message->header().norm);
+  std::ranges::sort(norms);
+  if (norms.size() > 1) usual_norm_ = std::max<double>(usual_norm_, norms[(norms.size() - 1) / 2]);
+  return usual_norm_ > 0 ? norm_limit_ * usual_norm_ : kAny;
+}
+
+void SignOwner::Take(Rank from, double max_norm, Batch& batch) {
+  Term term = {.message = std::move(members_[from].message)};
+  const float norm = term.message->header().norm;
+  const bool is_wild = norm > max_norm;
+  if (members_[from].role.is_gateway()) {
+    term.verdicts = members_.size();
+    term.members = 0;
+    for (Rank member = 0; member < std::ssize(members_); ++member) {
+      const SignVerdict verdict = term.message->verdict(member);
+      if (verdict == SignVerdict::kAbsent) continue;
+      batch.verdicts[member] = is_wild ? SignVerdict::kRefused : verdict;
+      term.members += verdict == SignVerdict::kIncluded ? 1 : 0;
+    }
+  } else {
+    batch.verdicts[from] = is_wild ? SignVerdict::kRefused : SignVerdict::kIncluded;
   }
-  const auto is_wild = [this](float norm) {
-    return usual_norm_ > 0 && norm > norm_limit_ * usual_norm_;
-  };
-  auto norm = norms.begin();
-  for (SignVerdict& verdict : batch.verdicts) {
-    if (verdict == SignVerdict::kIncluded && is_wild(*norm++)) verdict = SignVerdict::kRefused;
-  }
-  std::erase_if(batch.included,
-                [&](const auto& message) { return is_wild(message->header().norm); });
+  if (is_wild) return;
+  batch.header.norm = std::max(batch.header.norm, norm);
+  batch.included.push_back(std::move(term));
 }
 
 void SignOwner::Answer(const Batch& batch, int cpus, SignMessage& answer) {
@@ -123,10 +149,11 @@ void SignOwner::AnswerPart(const Batch& batch, BlockRange part, SignMessage::Wri
   const BlockRange strip = strips_[batch.header.fragment];
   std::vector<OwnedBlock>& blocks = blocks_[batch.header.fragment];
   std::vector<SignMessage::Reader> readers;
-  for (const auto& message : batch.included)
-    readers.emplace_back(*layout_, *message, 0).Skip({strip.begin, part.begin});
-  // By all members, not by those included: the mean of the replicas then stays what it was.
-  const float factor = 1 / static_cast<float>(batch.verdicts.size());
+  size_t members = 0;
+  for (const Term& term : batch.included) {
+    readers.emplace_back(*layout_, *term.message, term.verdicts).Skip({strip.begin, part.begin});
+    members += term.members;
+  }
   const bool unites = batch.header.kind == SignHeader::kUniting;
   SignBlock signs = {};
   ExactBlock exact = {};
@@ -137,18 +164,20 @@ void SignOwner::AnswerPart(const Batch& batch, BlockRange part, SignMessage::Wri
     size_t wide = 0;
     std::array<uint32_t, kSignBlock> marks = {};
     SignPlane pruned = {};
-    for (SignMessage::Reader& reader : readers) {
-      reader.Read(block, scratch);
-      wide += IsWide(signs) ? 1 : 0;
-      AddBlock(scratch, factor, mean);
+    for (size_t term = 0; term < readers.size(); ++term) {
+      const auto votes = static_cast<uint32_t>(batch.included[term].members);
+      readers[term].Read(block, scratch);
+      wide += IsWide(signs) ? votes : 0;
+      AddBlock(scratch, factor_, mean);
       // Half suffice, since members that prune at different steps may mark in turns.
       ForEachIn(PrunedIn(scratch), [&](size_t i) {
-        if (2 * size_t{++marks[i]} >= readers.size())
+        marks[i] += votes;
+        if (2 * size_t{marks[i]} >= members)
           pruned[i % kSignPlaneBytes] |= 1 << (i / kSignPlaneBytes);
       });
     }
     ForEachIn(pruned, [&](size_t i) { mean[i] = state.remainder[i] = 0; });
-    AnswerBlock(mean, 2 * wide >= readers.size(), unites, state, scratch);
+    AnswerBlock(mean, 2 * wide >= members, unites, state, scratch);
     MarkPruned(pruned, scratch);
     writer.Write(block, scratch);
   }
