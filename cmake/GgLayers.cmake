@@ -65,7 +65,7 @@ gg_layer(worker/exchange     core core/spec core/schedule core/metrics platform 
 gg_layer(worker/trade        core core/spec core/metrics worker/transport worker/data worker/samples)
 gg_layer(worker/control      core core/spec core/metrics proto proto/codec security security/grpc)
 # From here to worker/job, what is trained is known only as a Workload (worker/train/workload.h).
-gg_layer(worker/elastic      core core/spec core/metrics kernels worker/arena worker/samples worker/transport worker/wire worker/collective worker/exchange)
+gg_layer(worker/elastic      core core/schedule core/spec core/metrics kernels worker/arena worker/samples worker/transport worker/wire worker/collective worker/exchange)
 gg_layer(worker/train        core core/spec core/schedule core/metrics kernels worker/arena worker/samples worker/transport worker/exchange worker/elastic)
 gg_layer(worker/checkpoint   core kernels model model/safetensors worker/arena worker/samples worker/train)
 gg_layer(worker/job          core core/spec core/schedule core/metrics platform model kernels worker/arena kernels/registry telemetry proto proto/codec worker/samples worker/transport worker/transport/verbs worker/exchange worker/elastic worker/train worker/checkpoint)

@@ -20,6 +20,7 @@
 #include "core/spec/exchange_use.h"
 #include "core/spec/job_spec.h"
 #include "proto/codec/job_spec_codec.h"
+#include "proto/codec/link_notes.h"
 
 namespace gg {
 namespace {
@@ -38,6 +39,8 @@ View ViewOf(const gossipgrad::v1::Job& job) {
     Member member{worker.worker_id(), worker.address()};
     member.topology.insert(worker.topology().begin(), worker.topology().end());
     member.topology.insert({"host", worker.host()});  // unless it has a label of that name
+    if (const absl::string_view site = LinkNoteIn(worker.transport(), kSiteNote); !site.empty())
+      member.topology[kSiteLabel] = std::string(site);
     view.members.push_back(std::move(member));
   }
   return view;

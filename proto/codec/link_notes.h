@@ -17,11 +17,11 @@ namespace gg {
 inline constexpr absl::string_view kSiteNote = "; site: ";
 inline constexpr absl::string_view kLinkNote = "; link: ";
 
-// Returns "" if there is none.
-inline absl::string_view LinkNoteIn(absl::string_view text) {
-  const size_t at = text.find(kLinkNote);
+// Returns the note of that kind, or "" if there is none.
+inline absl::string_view LinkNoteIn(absl::string_view text, absl::string_view kind = kLinkNote) {
+  const size_t at = text.find(kind);
   if (at == absl::string_view::npos) return "";
-  text.remove_prefix(at + kLinkNote.size());
+  text.remove_prefix(at + kind.size());
   return text.substr(0, text.find(';'));
 }
 

@@ -28,6 +28,10 @@ def status_of(daemons):
     return json.loads(daemons.ggctl("describe", "job", "lanes", "-o", "json").stdout)["status"]
 
 
+def step_of(daemons):
+    return (status_of(daemons)["progress"] or {}).get("step", 0)
+
+
 def wait_until(condition):
     deadline = time.monotonic() + 60 * PATIENCE
     while not (result := condition()):
@@ -110,3 +114,31 @@ class LongLinks(ClusterTest):
             self.assertEqual(result["skipped_exchanges"], 0)
             of_one_worker = result["steps"] * result["sent_bytes_per_step"]
             self.assertLess(network.bytes_from_site(0) / of_one_worker, 1.5)  # It is 2 without labels.
+
+    def test_sign_mean_sums_within_measured_sites_also_after_a_loss(self):
+        network = self.enterContext(ShapedNetwork(7, 30, BIN / "gg-bench-delay", sites=[3, 3]))
+        daemons = self.enterContext(ShapedMachines(network, label="unknown"))
+        settings = (
+            "model.hidden=[600,600]",
+            "data.exchange=none",
+            "exchange.algorithm=sign-mean",
+            "exchange.tune=none",
+        )
+        settings += ("workers.min=5", "workers.max=6", "train.epochs=10000", "metadata.name=lanes")
+        wait_until(lambda: len(daemons.ggctl("get", "workers", "-o", "name").stdout.split()) == 6)
+        daemons.ggctl("submit", "-f", self.job(samples=4000), *(f"--set={each}" for each in settings))
+
+        def bits_that_leave_a_site(workers):
+            def mark(after):
+                wait_until(lambda: sum(each["rank"] is not None for each in status_of(daemons)["workers"]) == workers)
+                wait_until(lambda: step_of(daemons) > after)
+                return step_of(daemons), network.bytes_from_site(0)
+
+            first, before = mark(mark(0)[0] + 10)
+            last, after = mark(first + 40)
+            return 8 * (after - before) / (last - first) / 600**2
+
+        self.assertLess(bits_that_leave_a_site(6), 3)  # It is over 4 without sites.
+        self.assertIn("; site: site-1", status_of(daemons)["workers"][-1]["transport"])
+        daemons.process_of["w4"].kill()
+        self.assertLess(bits_that_leave_a_site(5), 3)

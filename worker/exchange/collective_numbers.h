@@ -17,6 +17,8 @@ inline constexpr uint64_t kBoundsPass = 1;     // of the muster
 inline constexpr uint64_t kStandingPass = 2;   // likewise
 inline constexpr uint64_t kOffersPass = 4;     // which checkpoint to begin with
 inline constexpr uint64_t kTraitsPass = 5;     // what the workloads have in common
+inline constexpr uint64_t kSitePings = 6;      // the round trips between the members
+inline constexpr uint64_t kSitesPass = 7;      // what those have shown
 inline constexpr uint64_t kOpeningAverage = 16;
 
 // Step t has those from (t + 1) kCollectivesPerStep on: first the lanes of Averager, then what ReplicaAverage does after the step.

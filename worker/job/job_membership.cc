@@ -9,11 +9,15 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "core/little_endian.h"
+#include "core/schedule/sites.h"
+#include "core/spec/exchange/algorithms.h"
+#include "core/spec/exchange_use.h"
 #include "core/status.h"
 #include "worker/elastic/batch_shares.h"
 #include "worker/elastic/dissemination.h"
 #include "worker/elastic/muster.h"
 #include "worker/elastic/sample_handover.h"
+#include "worker/elastic/site_survey.h"
 #include "worker/exchange/collective_numbers.h"
 
 namespace gg {
@@ -27,6 +31,14 @@ constexpr absl::Duration kLookEvery = absl::Seconds(1);
 
 // Slower members may still be in epochs that a leaving worker has closed.
 constexpr uint64_t kClosedEpochsHandedOver = 10;
+
+// The result of a deterministic job must not depend on a clock.
+bool UsesMeasuredSites(const JobSpec& spec) {
+  const ExchangeSpec& exchange = spec.exchange;
+  const bool disseminates =
+      IsUsed(exchange, "spec.exchange.schedule") && exchange.schedule == ExchangeSpec().schedule;
+  return !spec.train.deterministic && (disseminates || AlgorithmOf(exchange.algorithm).sends_signs);
+}
 
 }  // namespace
 
@@ -55,6 +67,22 @@ absl::Status JobMembership::Enter(View view, Rank rank) {
   GG_ASSIGN_OR_RETURN(here_,
                       EnterView(parts_, job_id_, spec_, std::move(view), rank, pairs_, enforce));
   return absl::OkStatus();
+}
+
+absl::StatusOr<bool> JobMembership::FindSites(absl::Duration timeout) {
+  const bool is_new = std::exchange(surveyed_view_, view_number_) != view_number_;
+  if (!is_new || !UsesMeasuredSites(spec_) || !NeedsSiteSurvey(here_->view)) return false;
+  SiteSurvey survey(*here_->group, *parts_.clock);
+  const auto interruptible = Interruptible(survey);
+  GG_ASSIGN_OR_RETURN(const std::vector<std::string> sites,
+                      survey.Run(parts_.clock->Now() + timeout));
+  if (sites.empty()) return false;
+  View view = here_->view;
+  ++view.section;
+  for (size_t rank = 0; rank < sites.size(); ++rank)
+    view.members[rank].topology[kSiteLabel] = sites[rank];
+  GG_RETURN_IF_ERROR(Enter(std::move(view), here_->rank));
+  return true;
 }
 
 absl::StatusOr<gossipgrad::v1::NewView> JobMembership::AwaitView(const absl::Status& why) {

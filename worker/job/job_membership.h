@@ -47,8 +47,9 @@ class JobMembership {
   absl::Status Enter(View view, Rank rank);
   // Closes the present view at once; for one that has no other member.
   void Close() { here_.reset(); }
-  // Once all members are in the present view. Rendezvous does it by itself.
-  void CloseEarlierViews() { left_.clear(); }
+  // Measures the sites, once in a view that needs it. If there are any, it enters the view again
+  // with their labels, and returns true. Every member must call this before any other talk.
+  absl::StatusOr<bool> FindSites(absl::Duration timeout);
   // Tells the coordinator who is missing, if `why` the last view ended says so, and waits for the
   // next view.
   absl::StatusOr<gossipgrad::v1::NewView> AwaitView(const absl::Status& why);
@@ -84,6 +85,7 @@ class JobMembership {
   JobOrders& orders_;
   PairWatch& pairs_;
   uint64_t view_number_;
+  std::optional<uint64_t> surveyed_view_;
   std::vector<std::unique_ptr<JobView>> left_;
   std::unique_ptr<JobView> here_;                // null: not a member yet
   absl::Time next_look_ = absl::InfinitePast();  // at the links, while the coordinator is away

@@ -6,7 +6,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "core/log_text.h"
+#include "core/schedule/sites.h"
 #include "core/utf8.h"
+#include "proto/codec/link_notes.h"
 #include "worker/job/incident_text.h"
 
 namespace gg {
@@ -83,6 +85,8 @@ void JobReporter::OnProgress(const TrainProgress& progress) {
   out.mutable_logged()->insert(progress.logged.begin(), progress.logged.end());
   if (p_.group != nullptr) {
     std::string transport = TransportText();
+    const auto& labels = p_.group->view().members[p_.group->self()].topology;
+    if (labels.contains(kSiteLabel)) absl::StrAppend(&transport, kSiteNote, labels.at(kSiteLabel));
     if (transport != transport_told_) out.set_transport(transport);
     transport_told_ = std::move(transport);
   }

@@ -158,10 +158,12 @@ JobRun::Next JobRun::Start() {
   GG_RETURN_IF_ERROR(orders_.WaitForBegin(membership_.start_timeout()));
   parts_.log->Info("job running", {{"job", job_id_}});
   const TrainingPlan announced = plan_;
+  const absl::StatusOr<bool> has_sites = membership_.FindSites(kMinRendezvousTimeout);
+  if (!has_sites.ok()) return AfterBrokenTalk(has_sites.status());
   if (spec_.exchange.proportional_batches && here().group != nullptr) {
     if (absl::Status agreed = UseProportionalBatches(); !agreed.ok())
       return AfterBrokenTalk(std::move(agreed));
-  } else if (orders_.contiguous_shards()) {
+  } else if (orders_.contiguous_shards() || *has_sites) {
     GG_RETURN_IF_ERROR(MakeTrainer());
   }
   JobRecovery::Resumed resumed = recovery_->ResumeSavedModel(announced);
@@ -264,6 +266,12 @@ JobRun::Next JobRun::Rendezvous() {
   const auto broken = [this](const absl::Status& status) {
     return AfterBrokenTalk(Annotate(status, "rendezvous with the other members"));
   };
+  absl::Duration timeout =
+      std::max({kMinRendezvousTimeout, absl::Seconds(spec_.exchange.collective_seconds),
+                spec_.runs_script() ? absl::Seconds(spec_.script.step_timeout_seconds)
+                                    : kSlowestEvaluation * carried_->evaluation});
+  if (const auto has_sites = membership_.FindSites(timeout); !has_sites.ok())
+    return broken(has_sites.status());
   const bool lost_slices = occasion_ == Occasion::kSlicesLost;
   if (lost_slices) occasion_ = Occasion::kNewView;
   if (occasion_ == Occasion::kNewView) {
@@ -276,10 +284,6 @@ JobRun::Next JobRun::Rendezvous() {
   }
   Standing own = carried_->standing;
   if (!recovery_->trained() && here().samples != nullptr) here().samples->OnRestored(own);
-  absl::Duration timeout =
-      std::max({kMinRendezvousTimeout, absl::Seconds(spec_.exchange.collective_seconds),
-                spec_.runs_script() ? absl::Seconds(spec_.script.step_timeout_seconds)
-                                    : kSlowestEvaluation * carried_->evaluation});
   if (occasion_ == Occasion::kCheckpoint) {
     ++own.checkpoints;
     own.writing = recovery_->checkpoints().writing();
