@@ -105,7 +105,8 @@ std::vector<Field> ClusterFields() {
              "vector size. `average_every` and `final_average` always use ring."),
       Float("spec.exchange.collective_seconds", GG_REF(exchange.collective_seconds), "seconds",
             From(0.001, 86400),
-            "Limit on silence in steps that need all workers. The job ends if it expires."),
+            "Limit on silence in steps that need all workers. If it expires, they regroup and try "
+            "again, up to 20 times without progress."),
       Choice("spec.exchange.encoding", GG_REF(exchange.encoding),
              {"fp32", "bf16", "fp16", "int8", "topk", "coded1", "coded2", "coded4", "coded8"},
              "Wire format of the values. bf16, fp16: half the bytes. int8: a quarter of the bytes, "

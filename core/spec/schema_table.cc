@@ -41,7 +41,8 @@ const std::vector<Section>& SectionTable() {
       {"spec.script",
        "A PyTorch script that trains instead of the built-in engine (docs/pytorch.md). A job with "
        "a script has no `data`, `optimizer`, `learning_rate` or `workers.device`, of `model` only "
-       "`output` (a .safetensors file), and of `train` only `seed`. Its `exchange.overlap` "
+       "`output` (a .safetensors file or, with `--upload`, a directory), and of `train` only "
+       "`seed`. Its `exchange.overlap` "
        "defaults to step, and its `workers.start_timeout_seconds` to 600."},
   };
   return table;

@@ -54,9 +54,10 @@ std::vector<Field> ModelFields() {
            "FILE.onnx for an inference model. Rank 0 writes it on its own machine and overwrites "
            "an existing file. A relative path is resolved against the job file's directory. With "
            "`--upload` it may be a directory that the script fills."),
-      Bool("spec.model.upload", GG_REF(model.upload),
-           "Copy `output` to a coordinator that keeps files, for `ggctl model pull`. The job "
-           "succeeds once the copy is there, or has failed."),
+      Bool(
+          "spec.model.upload", GG_REF(model.upload),
+          "Copy `output` to a coordinator that keeps files, for `ggctl model pull`. The job "
+          "waits for the copy. If that fails, so does a job whose output would otherwise be lost."),
   };
 }
 
