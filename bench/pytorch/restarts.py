@@ -101,5 +101,5 @@ def main() -> None:
 if __name__ == "__main__":
     # The ranks of both sides fork from a process that has loaded torch, so that imports do not hide the difference.
     with tempfile.TemporaryDirectory() as scratch, fork_start.start_fork_server(f"{scratch}/socket"):
-        os.environ.update(TEST_FORK_SERVERS=f"{scratch}/socket", TEST_FORK_NETWORK=os.readlink("/proc/self/ns/net"))
+        os.environ.update(TEST_FORK_SERVERS=f"{scratch}/socket")
         main()

@@ -29,7 +29,6 @@ def fork_servers(request, tmp_path_factory):
             for address in addresses:
                 stack.enter_context(start_fork_server(address))
             os.environ["TEST_FORK_SERVERS"] = os.pathsep.join(addresses)
-            os.environ["TEST_FORK_NETWORK"] = os.readlink("/proc/self/ns/net")
         yield
 
 

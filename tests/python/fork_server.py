@@ -82,6 +82,15 @@ def adopt_descriptors(received, numbers):
         os._exit(1)
 
 
+def adopt_namespaces(pid):
+    """Moves this process to the client's host, if a test has made one."""
+    for kind in ("net", "uts", "mnt"):
+        if os.readlink(f"/proc/{pid}/ns/{kind}") != os.readlink(f"/proc/self/ns/{kind}"):
+            with open(f"/proc/{pid}/ns/{kind}") as namespace:
+                if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), 0):
+                    raise OSError(ctypes.get_errno(), f"cannot enter the client's {kind} namespace")
+
+
 def adopt_environment(environment):
     # The search for leaked processes reads /proc/PID/environ, which shows only the memory of the first environment.
     getenv = ctypes.CDLL(None).getenv
@@ -157,6 +166,7 @@ def main():
     request, descriptors = serve(socket.socket(fileno=int(sys.argv[1])))
     os.setsid()
     adopt_descriptors(descriptors, request["descriptors"])
+    adopt_namespaces(request["pid"])
     adopt_environment(request["environment"])
     os.chdir(request["directory"])
     os.sched_setaffinity(0, request["cpus"])

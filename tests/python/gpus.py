@@ -54,8 +54,7 @@ def mock_server():
             address = stack.enter_context(tempfile.TemporaryDirectory()) + "/socket"
             # A library that found a GPU at its import would start CUDA, which no forked process could use then.
             stack.enter_context(start_fork_server(address, **variables, TEST_PLAIN="1", CUDA_VISIBLE_DEVICES="-1"))
-        network = os.readlink("/proc/self/ns/net")
-        yield variables | {"TEST_FORK_SERVERS": address, "TEST_FORK_NETWORK": network}
+        yield variables | {"TEST_FORK_SERVERS": address}
 
 
 class Findings(AssertionError):

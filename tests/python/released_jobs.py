@@ -76,5 +76,4 @@ def record(release, scratch):
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as directory, start_fork_server(f"{directory}/socket"):
         os.environ["TEST_FORK_SERVERS"] = f"{directory}/socket"
-        os.environ["TEST_FORK_NETWORK"] = os.readlink("/proc/self/ns/net")
         record(RELEASES / sys.argv[1], Path(directory))

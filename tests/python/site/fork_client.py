@@ -42,8 +42,6 @@ def run_in_server(addresses):
     # Neighbouring ranks take different servers, so that their hash seeds and addresses differ, as on real machines.
     rank = sum(int(os.environ.get(name, 0)) for name in ("LOCAL_RANK", "GOSSIPGRAD_LOCAL_RANK"))
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as server:
-        if os.readlink("/proc/self/ns/net") != os.environ["TEST_FORK_NETWORK"]:
-            return
         if server.connect_ex(addresses[rank % len(addresses)]):
             sys.exit("the fork server is gone; mark a test `plain` if its script signals its parent")
         request = {
@@ -54,6 +52,7 @@ def run_in_server(addresses):
             "directory": os.getcwd(),
             "environment": dict(os.environ),
             "path": sys.path,
+            "pid": os.getpid(),
         }
         lifeline, _held_until_exit = os.pipe()
         signal.pthread_sigmask(signal.SIG_BLOCK, FORWARDED)
