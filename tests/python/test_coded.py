@@ -126,3 +126,9 @@ def test_the_parts_hold_each_value_once_and_are_about_equal(part_count):
             tile.view(counts).add_(1)
     assert (counts == 1).all()
     assert longest_message(parts, 2) < longest_message(split(matrices, 1, 2), 2) / part_count + 1500
+
+
+@pytest.mark.parametrize("shape", [(2, 512, 64), (2, 64, 512), (1, 256, 256), (3, 4, 32, 256), (16, 128, 128)])
+def test_stacked_matrices_cost_about_what_one_does(shape):
+    stack = torch.empty(shape)
+    assert 8 * longest_message(split([matrix_of(stack)], 1, 2), 2) / stack.numel() < 2.25

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import itertools
+import operator
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
@@ -16,6 +18,7 @@ BLOCK = 256
 MAX_SIDE = 256
 _MAX_TILE_VALUES = MAX_SIDE * MAX_SIDE
 _MIN_CODED_VALUES = 1024
+_ENOUGH_ROWS = 64  # The scales of the columns then take an eighth of a bit a value.
 _CUT_ROWS = 8  # A tile is cut at a multiple of this, since each piece repeats the scales of the columns.
 
 
@@ -58,12 +61,25 @@ class Tile(NamedTuple):
 
 
 def matrix_of(tensor: Tensor, is_exact: bool = False) -> Matrix:
-    """Returns the matrix of a dense copy of the tensor. Its rows are the outermost dimension in memory."""
+    """Returns the matrix of a dense copy of the tensor. Its rows are the outermost dimension in memory.
+
+    Where those are so few that the scales would weigh, as for stacked experts, further dimensions join them.
+    """
     strides = torch.empty_like(tensor, device="meta").stride()
     if strides != tensor.stride():  # DDP makes the gradient contiguous if the tensor has gaps.
         strides = torch.empty(tensor.shape, device="meta").stride()
-    _, rows = max(((stride, size) for stride, size in zip(strides, tensor.shape) if size > 1), default=(0, 1))
-    return Matrix(rows, tensor.numel() * (2 if tensor.is_complex() else 1) // rows, is_exact)
+    sizes = [size for _, size in sorted(zip(strides, tensor.shape), reverse=True) if size > 1] or [1]
+    count = tensor.numel() * (2 if tensor.is_complex() else 1)
+
+    def scale_bytes(rows: int) -> float:
+        """Returns them for each value."""
+        return 1 / min(rows, MAX_SIDE) + 1 / min(count // rows, MAX_SIDE)
+
+    rows = sizes[0]
+    for deeper in itertools.accumulate(sizes[:-1] if count else (), operator.mul):
+        if rows < _ENOUGH_ROWS and scale_bytes(deeper) < scale_bytes(rows) - 1 / _ENOUGH_ROWS:
+            rows = deeper
+    return Matrix(rows, count // rows, is_exact)
 
 
 def _tiles_of(matrix: Matrix, offset: int, index: int) -> Iterator[Tile]:
