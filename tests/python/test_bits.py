@@ -53,8 +53,15 @@ def test_it_does_not_trade_bits_against_a_delay():
     assert tuner.choose([Step(0, 1.52, 0.52)] * 8, [8, 4, 2, 1]) == 8
 
 
+def test_a_trial_that_clearly_fails_ends_after_two_steps():
+    tuner = Tuner(32, 0.01)
+    assert tuner.choose([Step(0, 9, 8)], [4]) == 4
+    assert tuner.choose([Step(0, 1.02, 0.02)] * 4, [8, 4]) == 8
+    assert [tuner.choose([Step(0, 1.4, 0.4)], [8, 4]) for _ in range(2)] == [8, 4]
+
+
 def report(updates, passes=32):
-    return Report([Step(0, 1, 0)] * passes, updates, 1, [], False, "")
+    return Report([Step(0, 1, 0)] * passes, updates, 1)
 
 
 def test_skipped_steps_take_more_bits_for_good_but_an_overflow_does_not():

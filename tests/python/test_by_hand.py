@@ -40,6 +40,15 @@ def test_without_compression_the_bits_are_torchs(one_machine, program, reason):
     assert one_machine[program] == {"figures": [0] * 8, "said": f"{STAYING}{reason}\n"}
 
 
+def test_a_training_learns_as_with_torchs_collectives(tmp_path):
+    exact, ours = (
+        on_one_machine(tmp_path, TORCHRUN, "learns", script=by_hand.__file__, **variables)["learns"]
+        for variables in ({}, {"GOSSIPGRAD_DDP": "compress"})
+    )
+    assert ours["figures"] == pytest.approx(exact["figures"], rel=0.05)
+    assert "compressing" in ours["said"] and STAYING in exact["said"]
+
+
 def test_the_ranks_agree_on_the_bits(one_machine):
     assert all(0.25 < each < 0.6 for each in one_machine["two_bits_on_one_rank"]["figures"])
 

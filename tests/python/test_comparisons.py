@@ -12,6 +12,9 @@ import pytest
 # A test of each family, and words of the line at which it must fail.
 FAMILIES = {
     "unchanged": ("test_unchanged.py::test_what_ddp_promises_holds_under_compression[plain]", 'ours["figures"]'),
+    "fsdp": ("test_sharded.py::test_what_fsdp_promises_holds_under_compression[plain]", 'ours["figures"]'),
+    "by hand": ("test_by_hand.py::test_a_training_learns_as_with_torchs_collectives", 'ours["figures"]'),
+    "sign-mean": ("test_differential.py::test_sign_mean_learns_every_workers_lessons", "assert_like"),
     "state, ggrun": ("test_differential.py::test_the_ddp_side_under_ggrun_and_its_checkpoint_under_ddp", "lessons"),
     "state, gossip": ("test_differential.py::test_undisturbed_and_through_a_resume[gossip-grad]", "assert_like"),
     "frameworks": ("test_frameworks.py::test_the_ddp_side_runs_unchanged_under_compression[accelerate]", "lessons"),

@@ -71,6 +71,12 @@ def assert_like_early(ours, ddp):
     torch.testing.assert_close(ours, ddp, rtol=0.3, atol=0)
 
 
+@pytest.mark.long
+def test_sign_mean_learns_every_workers_lessons(tmp_path, ddp_directory, ddp):
+    assert_like(run(tmp_path, exchange__algorithm="sign-mean"), ddp, exactly=False)
+    assert_like_early(tmp_path, ddp_directory)
+
+
 def test_the_ddp_side_under_ggrun_and_its_checkpoint_under_ddp(tmp_path, ddp, capfd):
     launch("gossipgrad.run", tmp_path, GOSSIPGRAD_DDP="compress")
     said = capfd.readouterr().err

@@ -16,7 +16,7 @@ import torch
 import torch.distributed as dist
 from script_cluster import BIN, ROOT, Network, Page, ScriptCluster, processes_with, sets, wait_for, why_not
 
-from gossipgrad._compression.transport.ranks import Ranks
+from gossipgrad._compression.transport.host_group import HostGroup
 
 sys.path.append(str(ROOT / "tests/python/scripts"))
 import unchanged
@@ -31,7 +31,7 @@ RETURNS = {"late_hook": "returning to DDP: the program has a communication hook"
 UNAFFECTED = {"lacks_no_update_that_matters", "keeps_adams_second_moment", "never_clears_a_gradient"}
 TWO_BITS = {"GOSSIPGRAD_DDP": "compress", "GOSSIPGRAD_BITS": "2"}
 RELAYED = {"GOSSIPGRAD_SET": "exchange.fragments=2"}
-CASES = [name for name in unchanged.CASES if name != "hsdp" or torch.__version__ >= "2.16"]
+CASES = [name for name in unchanged.CASES if "hsdp" not in name or torch.__version__ >= "2.16"]
 
 
 def run_all(directory, *commands, **variables):
@@ -53,15 +53,17 @@ def on_one_machine(directory, launcher, *names, processes=2, script=SCRIPT, **va
     return json.loads((directory / "out.json").read_text())
 
 
-def on_two_machines(directory, mbit, *names, processes=1, script=SCRIPT, **variables):
+def on_two_machines(directory, mbit, *names, processes=1, script=SCRIPT, launcher=GGRUN, wrapper=(), **variables):
     if reason := why_not():
         pytest.skip(reason)
     with Network(*MACHINES) as network:
         for name in MACHINES if mbit else ():
             network.limit(name, mbit, burst="4k")
         flags = ["--nnodes", 2, "--nproc-per-node", processes, "--master-addr", network.address["m0"]]
-        program = [script, directory / "out.json", *names]
-        commands = [[*network.on(name), *GGRUN, *flags, "--node-rank", i, *program] for i, name in enumerate(MACHINES)]
+        program = [*wrapper, script, directory / "out.json", *names]
+        commands = [
+            [*network.on(name), *launcher, *flags, "--node-rank", i, *program] for i, name in enumerate(MACHINES)
+        ]
         run_all(directory, *commands, GLOO_SOCKET_IFNAME="eth0", **variables)
     return json.loads((directory / "out.json").read_text())
 
@@ -96,7 +98,7 @@ def test_what_ddp_promises_holds_under_compression(name, ddp, compressed):
     assert_like(name, compressed[name], ddp[name])
 
 
-@pytest.mark.parametrize("name", ["one_rank_evaluates_and_saves", "trains_in_both_modes", "closure"])
+@pytest.mark.parametrize("name", ["one_rank_evaluates_and_saves", "replicated", "trains_in_both_modes", "closure"])
 def test_the_form_of_the_loop_changes_no_bit(compressed, name):
     assert compressed[name]["weights"] == compressed["plain"]["weights"]
 
@@ -117,6 +119,14 @@ def test_workers_relay_the_same_bits_and_torch_stands_in_for_a_dead_one(tmp_path
     assert ours["plain"]["weights"] == ours["daemon_dies"]["weights"] == compressed["plain"]["weights"]
 
 
+def test_the_last_line_compares_the_bytes_and_names_what_was_not_compressed(tmp_path, capfd):
+    on_one_machine(tmp_path, GGRUN, "masks_by_a_hook", **TWO_BITS)
+    pattern = r"sent about (\S+) MB .* at least (\S+) MB. Not compressed: (\S+) MB of gradients of .* masked tensors\n"
+    (sizes,) = re.findall(pattern, capfd.readouterr().err)
+    # In each of 60 steps, two machines swap 11,332 values, of which only the first layer's 1,536 are coded.
+    assert list(map(float, sizes)) == pytest.approx([2.4, 2.7, 2.3], abs=0.05)
+
+
 def test_a_wrong_kernel_on_one_rank_keeps_ddp(tmp_path, ddp):
     ours = on_one_machine(tmp_path, GGRUN, "broken_kernel", **TWO_BITS)["broken_kernel"]
     assert ours["weights"] == ddp["plain"]["weights"]
@@ -127,14 +137,13 @@ def test_many_ranks_see_the_same_table():
     store, size = dist.HashStore(), 11
 
     def table_of(rank):
-        ranks = Ranks.__new__(Ranks)  # threads have no default group that would know their ranks
-        ranks.group = dist.ProcessGroupGloo(store, rank, size, datetime.timedelta(seconds=60))
-        ranks.rank, ranks.size, ranks.device = rank, size, "cpu"
-        return ranks.gather("x" * rank), ranks
+        timeout = datetime.timedelta(seconds=60)
+        group = HostGroup(dist.ProcessGroupGloo(store, rank, size, timeout), timeout)
+        return group.gather(torch.tensor([rank, -rank])).tolist(), group
 
     with mock.patch.dict(os.environ, GLOO_SOCKET_IFNAME="lo"), ThreadPoolExecutor(size) as threads:
         for table, _ in list(threads.map(table_of, range(size))):
-            assert table == ["x" * rank for rank in range(size)]
+            assert table == [[rank, -rank] for rank in range(size)]
 
 
 def test_a_fast_link_stays_on_ddp_bit_for_bit(tmp_path, ddp):

@@ -5,6 +5,8 @@ import functools
 from collections.abc import Callable
 from typing import Any
 
+Original = Callable[..., Any]  # A function that has been replaced.
+
 
 def wrap(owner: Any, name: str, around: Callable[..., Any]) -> None:
     """`around` gets the method that it replaces, and then its arguments."""

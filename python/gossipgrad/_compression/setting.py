@@ -20,7 +20,8 @@ INDEPENDENT_VARIABLE = "GOSSIPGRAD_INDEPENDENT"
 WORLD_VARIABLE = "GOSSIPGRAD_WORLD"
 _MODES = {"auto": ("", "auto", "1", "true", "on"), "compress": ("compress",), "off": ("off", "0", "false")}
 ROUTES = ("auto", "torch", "workers", "tls")  # If the ranks differ, the last of these wins.
-last_said: list[str] = []
+DDP_BITS = 32  # Stands for torch's own collectives, whatever the gradients' type.
+_last_line: list[str] = []
 
 
 class Unavailable(Exception):
@@ -98,7 +99,7 @@ def is_job() -> bool:
 
 
 def say(text: str, rank: int = 0) -> None:
-    """On that rank, unless it was the last thing said."""
-    if dist.get_rank() == rank and last_said != [text]:
+    """Prints a line on that rank, unless it repeats the last one."""
+    if dist.get_rank() == rank and _last_line != [text]:
         print(f"gossipgrad: {text}", file=sys.stderr, flush=True)
-    last_said[:] = [text]
+    _last_line[:] = [text]

@@ -6,13 +6,20 @@ from __future__ import annotations
 import contextlib
 import time
 from collections.abc import Iterator
-from typing import Any
+from typing import NamedTuple
 
 import torch
 
-from .decision.tuner import Step
-
 _MAX_WAITS = 100_000  # In a step. A program may run forward passes without end.
+
+
+class Step(NamedTuple):
+    """The time from the end of one backward pass that averages gradients to the end of the next."""
+
+    kind: int  # Steps of one kind train the same models.
+    seconds: float
+    wait_seconds: float  # The part by which the exchange has outlasted the computing.
+    infers: bool = False  # It has had a forward pass without gradients that needs the link.
 
 
 class Moment:
@@ -20,7 +27,7 @@ class Moment:
 
     def __init__(self, device: torch.device) -> None:
         self.host_seconds = time.monotonic()
-        self._event: Any = None
+        self._event: torch.cuda.Event | None = None
         if device.type == "cuda":
             self._event = torch.cuda.Event(enable_timing=True)  # type: ignore[no-untyped-call]
             self._event.record(torch.cuda.current_stream(device))
@@ -46,7 +53,9 @@ class StepTimer:
         self._device = device
         self._begin = self.now()
         self._waits: list[_Span] = []
-        self._steps: list[tuple[int, _Span, list[_Span]]] = []
+        self._steps: list[tuple[int, _Span, list[_Span], bool]] = []
+        self.is_running = True
+        self.has_inferred = False  # In the present step.
 
     def now(self) -> Moment:
         return Moment(self._device)
@@ -60,19 +69,25 @@ class StepTimer:
 
     @contextlib.contextmanager
     def waiting(self) -> Iterator[None]:
-        begin = self.now()
+        begin = self.now() if self.is_running else None
         yield
-        self.add_wait(begin)
+        if begin:
+            self.add_wait(begin)
+
+    def waited_seconds(self, since: float) -> float:
+        """Returns the waits of the present step from that time of the host on. It waits for the device."""
+        return _seconds([span for span in self._waits if span[0].host_seconds >= since])
 
     def end_step(self, kind: int) -> None:
         end = self.now()
-        self._steps.append((kind, (self._begin, end), self._waits))
+        self._steps.append((kind, (self._begin, end), self._waits, self.has_inferred))
+        self.has_inferred = False
         self._begin = end
         self._waits = []
 
     def steps(self) -> list[Step]:
         """Waits for the device."""
-        return [Step(kind, _seconds([whole]), _seconds(waits)) for kind, whole, waits in self._steps]
+        return [Step(kind, _seconds([whole]), _seconds(waits), infers) for kind, whole, waits, infers in self._steps]
 
 
 def _seconds(spans: list[_Span]) -> float:

@@ -12,12 +12,16 @@ import datetime
 import functools
 import operator
 from collections.abc import Callable
-from typing import Any, cast
+from typing import TYPE_CHECKING, Any, cast
 
 import torch
 import torch.distributed as dist
+from torch._compile import _disable_dynamo
 
-from .._base.wrapping import wrap
+from .._base.wrapping import Original, wrap
+
+if TYPE_CHECKING:
+    from torch._C._distributed_c10d import Store
 
 _torch: Any = torch
 _ERRORS = AttributeError, RuntimeError, TypeError, ValueError
@@ -45,6 +49,11 @@ def missing() -> str:
         except AttributeError:
             return f"torch {torch.__version__} lacks torch.{name}"
     return ""
+
+
+def eager(function: Callable[..., Any]) -> Callable[..., Any]:
+    """Does what torch.compiler.disable does, but the compiler is imported only at the first call."""
+    return _disable_dynamo(lambda *args: function(*args))  # It needs an object that takes attributes.
 
 
 def backward_task() -> int:
@@ -80,7 +89,7 @@ def on_out_of_memory(callback: Callable[..., None]) -> None:
 def before_peak_reset(callback: Callable[[], None]) -> None:
     """Runs the callback whenever the program is about to reset the allocator's peaks."""
 
-    def reset(original: Any, *args: Any) -> Any:
+    def reset(original: Original, *args: Any) -> Any:
         callback()
         return original(*args)
 
@@ -89,7 +98,7 @@ def before_peak_reset(callback: Callable[[], None]) -> None:
             wrap(torch._C, name, reset)
 
 
-def default_store() -> Any:
+def default_store() -> Store:
     return dist.distributed_c10d._get_default_store()
 
 
@@ -105,7 +114,7 @@ def collectives_so_far(group: Any) -> int | None:
     return None
 
 
-def timeout_of(group: Any, device: torch.device) -> datetime.timedelta:
+def timeout_of(group: dist.ProcessGroup, device: torch.device) -> datetime.timedelta:
     """Returns the timeout that the program has given the group, or else torch's default."""
     with contextlib.suppress(*_ERRORS):
         backend = group._get_backend(device)

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Replaces the all-reduce of an unchanged DDP program. docs/design.md#unchanged-ddp-programs has the reasons."""
+"""Runs an unchanged DDP or FSDP program under ggrun or as a job: its launcher, its progress and its Trainer."""

@@ -245,20 +245,21 @@ def mistakes_are_refused():
         ours.all_reduce(randn(MATRIX), asinc=True)
 
 
+def learns(module=ours):
+    def step():
+        run.backward()
+        for work in [module.all_reduce(each.grad, async_op=True) for each in run.model.parameters()]:
+            work.wait()
+        run.optimizer.step()
+
+    torch.manual_seed(0)
+    model = nn.Sequential(nn.Linear(16, 128), nn.Tanh(), nn.Linear(128, 128), nn.Tanh(), nn.Linear(128, 4))
+    run = Run(model, wrap=lambda model: model)
+    return [run.train(step, 20).figure()]
+
+
 def learns_as_with_torch():
-    def train(module):
-        def step():
-            run.backward()
-            for work in [module.all_reduce(each.grad, async_op=True) for each in run.model.parameters()]:
-                work.wait()
-            run.optimizer.step()
-
-        torch.manual_seed(0)
-        model = nn.Sequential(nn.Linear(16, 128), nn.Tanh(), nn.Linear(128, 128), nn.Tanh(), nn.Linear(128, 4))
-        run = Run(model, wrap=lambda model: model)
-        return run.train(step, 20).figure()
-
-    assert 0 < abs(train(dist) / train(ours) - 1) < 0.05
+    assert 0 < abs(learns(dist)[0] / learns()[0] - 1) < 0.05
 
 
 def errors_with(variables):

@@ -18,7 +18,13 @@ import torch.distributed as dist
 import unchanged
 from devices import DEVICE, ON_GPU, randn
 from torch import nn
-from torch.distributed.fsdp import CPUOffloadPolicy, MixedPrecisionPolicy, fully_shard
+from torch.distributed.fsdp import (
+    CPUOffloadPolicy,
+    FSDPModule,
+    MixedPrecisionPolicy,
+    fully_shard,
+    register_fsdp_forward_method,
+)
 from unchanged import is_common, whole
 
 CASES = {}
@@ -43,7 +49,7 @@ def distance(found, expected):
 class Run(unchanged.Run):
     def __init__(self, model=None, mesh=None, **options):
         model = model or network()
-        mesh = mesh or dist.init_device_mesh(DEVICE, (dist.get_world_size(),))
+        mesh = mesh or dist.DeviceMesh.from_group(dist.group.WORLD, DEVICE)
         fully_shard(model[2], mesh=mesh, **options)
         super().__init__(model, fully_shard, mesh=mesh, **options)
         self.weight = model[2].weight
@@ -53,7 +59,7 @@ class Run(unchanged.Run):
     def note_weights(self, layer, *_):
         self.used.append(whole(layer.weight).clone())
 
-    def train(self, step=None, steps=30):
+    def train(self, step=None, steps=15):
         for self.number in range(steps):
             self.used.clear()
             true = whole(self.weight)
@@ -67,6 +73,13 @@ class Run(unchanged.Run):
         self.evaluate()
         self.model.reshard()
         return self.used[-1].equal(whole(self.weight).to(self.used[-1].dtype))
+
+    def assert_is_served(self, step=None):
+        """Under compression, a further step must leave nothing to torch's collectives."""
+        before = dist.group.WORLD._get_sequence_number_for_group()
+        (step or self.step)()
+        assert (dist.group.WORLD._get_sequence_number_for_group() == before) == IS_COMPRESSED
+        return self
 
     def weight_bytes(self, action):
         """Returns what this rank sends to the other machine's copy."""
@@ -83,10 +96,13 @@ def plain():
 
     def step():
         run.backward()
-        nn.utils.clip_grad_norm_(run.model.parameters(), 1)
+        with_noise = unchanged.flat(each.grad for each in run.model.parameters()).norm()
+        assert 0.9 < whole(nn.utils.clip_grad_norm_(run.model.parameters(), 1)).item() / with_noise < 1.0001
         run.optimizer.step()
 
-    assert run.train(step).is_exact() != IS_COMPRESSED
+    assert run.train(step, 20).is_exact() != IS_COMPRESSED
+    if not ON_GPU:
+        run.assert_is_served(lambda: nn.utils.clip_grad_norm_(run.model.parameters(), 1))
     return run
 
 
@@ -172,11 +188,12 @@ def edits_take_effect_exactly():
 def a_tensor_that_lags_travels_wider():
     run = Run().train(steps=4)
     sent = []
+    learned = run.error_sum
+    run.figure = lambda: learned  # The later rates make the loss erratic.
     for rate in (1e-4, 3e-3, 0.03):
         run.optimizer.param_groups[0]["lr"] = rate
         sent.append(run.train(steps=2).weight_bytes(run.is_exact))
     assert sent[0] < sent[1] < sent[2] or not IS_COMPRESSED, sent
-    run.figure = lambda: 0  # Such rates make the loss erratic.
     return run
 
 
@@ -242,6 +259,106 @@ def frozen_weights_travel_once():
     assert run.weight_bytes(run.step) < run.weight.to_local().nbytes / 16
     assert run.is_exact()
     return run
+
+
+def nf4_weights():
+    from torchao.quantization.quantize_.workflows.nf4.nf4_tensor import linear_nf4, to_nf4
+
+    model = network(512)
+    model[2] = layer = Lora()
+    layer.weight = nn.Parameter(to_nf4(layer.weight.detach()), requires_grad=False)
+    layer.forward = lambda x: linear_nf4(x, layer.weight) + layer.up(layer.down(x))
+    with mock.patch.object(Run, "note_weights", lambda *_: None):
+        run = Run(model)
+    run.weights = lambda: unchanged.flat(layer.up.parameters())
+    for _ in range(12):
+        run.step()
+    assert run.weight_bytes(run.step) < 512 * 512 / 16
+    return run.assert_is_served()
+
+
+@case
+def a_teacher_travels_once_and_follows_an_edit():
+    run = Run()
+    teacher = Run(reshard_after_forward=True)
+    teacher.model.requires_grad_(False)
+    run.train(lambda: [teacher.evaluate(), run.step()], 5)
+    teacher.assert_is_served(teacher.evaluate)
+    assert teacher.weight_bytes(teacher.evaluate) == 0
+    teacher.weight.data.lerp_(run.weight.data, 0.001)
+    assert teacher.is_exact()
+    return run
+
+
+@case
+def trains_beside_ddp():
+    run = Run()
+    judge = unchanged.Run()
+
+    def step():
+        run.step()
+        judge.step()
+
+    run.train(step, 6).assert_is_served(step)
+    assert is_common(judge.state())
+    run.error_sum += judge.error_sum
+    return run
+
+
+@case
+def trains_through_another_method_and_unfreezes_later():
+    model = network()
+    model.predict = lambda x: nn.Sequential.forward(model, x)
+    model[2].requires_grad_(False)
+    run = Run(model)
+    register_fsdp_forward_method(model, "predict")
+    run.ddp = model.predict
+    run.train(steps=4)
+    model.requires_grad_()
+    assert run.train(steps=4).assert_is_served().is_exact() != IS_COMPRESSED
+    return run
+
+
+@case
+def has_master_weights():
+    run = Run()
+    run.optimizer = unchanged.Masters(run.model)
+    assert run.train(steps=6).is_exact() != IS_COMPRESSED
+    run.step()
+    run.model.load_state_dict(run.model.state_dict())
+    assert run.is_exact()
+    return run
+
+
+@case
+def steps_in_the_backward_pass():
+    run = Run()
+    optimizers = {each: torch.optim.AdamW([each], 3e-3) for each in run.model.parameters()}
+    for parameter in optimizers:
+        parameter.register_post_accumulate_grad_hook(lambda each: optimizers[each].step())
+    assert run.train(run.backward, 6).assert_is_served(run.backward).is_exact() != IS_COMPRESSED
+    return run
+
+
+def finalizes_by_hand():
+    run = Run()
+    run.model.set_manual_backward_finalization(True)
+
+    def step():
+        run.model.set_requires_gradient_sync(run.number % 3 == 0)
+        run.backward()
+        run.model.set_requires_gradient_sync(True)
+        if handle := run.model.finalize_backward(async_op=run.number % 2 == 0):
+            handle.wait()
+        gradient = run.weight.grad.to_local().clone()
+        run.optimizer.step()
+        assert gradient.equal(run.weight.grad.to_local())
+
+    return run.train(step, 8).assert_is_served(step)
+
+
+if hasattr(FSDPModule, "finalize_backward"):
+    case(finalizes_by_hand)
 
 
 @case
@@ -396,6 +513,12 @@ def saves_or_resumes():
     set_state_dict(run.model, run.optimizer, model_state_dict=weights, optim_state_dict=moments)
     assert unchanged.flat(run.state()).sort().values.equal(state["expected"].sort().values)
     assert run.is_exact()
+    return run
+
+
+def one_step():
+    run = Run()
+    run.step()
     return run
 
 

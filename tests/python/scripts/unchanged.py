@@ -451,6 +451,35 @@ def hsdp():
 
 
 @case
+def hsdp_without_shards():
+    from torch.distributed._composable.replicate_with_fsdp import replicate
+
+    mesh = dist.init_device_mesh(DEVICE, (dist.get_world_size(),))
+    model = network()
+    replicate(model[2], mesh=mesh)
+    return Run(model, replicate, mesh=mesh).train(steps=15)
+
+
+@case
+def replicated():
+    from torch.distributed._composable import replicate
+
+    return Run(wrap=replicate).train()
+
+
+@case
+def sees_no_foreign_collective_in_its_group():
+    run = Run()
+    run.step()
+    run.step()  # DDP has arranged its buckets.
+    before = dist.group.WORLD._get_sequence_number_for_group()
+    for _ in range(10):
+        run.step()
+    assert dist.group.WORLD._get_sequence_number_for_group() - before == 10 * ("GOSSIPGRAD_DDP" not in os.environ)
+    return run
+
+
+@case
 def zero():
     from torch.distributed.optim import ZeroRedundancyOptimizer
 
@@ -510,7 +539,7 @@ def diverges():
 
 class Masters(torch.optim.AdamW):
     def __init__(self, model):
-        self.pairs = [(each, each.detach().float().requires_grad_()) for each in model.parameters()]
+        self.pairs = [(each, each.detach().float().clone().requires_grad_()) for each in model.parameters()]
         super().__init__([master for _, master in self.pairs], 3e-3, (0.9, 0.95))
 
     def step(self):

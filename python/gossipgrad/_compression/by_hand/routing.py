@@ -16,10 +16,11 @@ import torch.distributed as dist
 from torch import Tensor
 
 from .. import torch_private, variants
-from ..models.model import eager
 from ..setting import VARIABLE, Unavailable, fixed_bits, mode, refuse_plain_text, say
+from ..torch_private import eager
 from ..transport.groups import order_launches
 from ..transport.layout import find_replicas
+from ..transport.ledger import Ledger, Part
 from ..transport.ranks import Ranks, is_known
 from .link import FAST_GBITS, measure_gbits
 from .sums import CodedSums, plain_mode, variants_for
@@ -27,6 +28,7 @@ from .work import WorkQueue
 
 _DTYPES = (torch.float32, torch.bfloat16, torch.float16)
 _MAX_CALLS_BETWEEN_POLLS = 64  # While the kernels compile.
+_ledger = Ledger("through gossipgrad.distributed")
 
 
 class Call(NamedTuple):
@@ -35,7 +37,7 @@ class Call(NamedTuple):
     output: Tensor
     gradients: Tensor
     op: Any
-    group: Any
+    group: dist.ProcessGroup | None
     async_op: bool
     options: dict[str, Any]
     exact: Callable[[], Any]
@@ -73,7 +75,7 @@ def _choose(ranks: Ranks) -> _Choice:
 class _Router:
     """Serves one process group on one device. Every rank of the group must make it at the same call."""
 
-    def __init__(self, group: Any, device: torch.device) -> None:
+    def __init__(self, group: dist.ProcessGroup, device: torch.device) -> None:
         self._group = group
         self._has_nccl = device.type == "cuda" and "nccl" in dist.get_backend_config(group)
         self._queue = WorkQueue(device, blocks_host=not self._has_nccl)
@@ -101,6 +103,7 @@ class _Router:
             if all(self._ranks.gather(variants.are_ready(variants_for(self._ranks.device, choice.fixed_bits)))):
                 self._pending = None
                 self._sums = CodedSums(self._ranks, choice.machines, choice.fixed_bits)
+                _ledger.add_network(self._sums.network)
                 self._say(f"compressing gradients to {self._sums.describe()} {choice.reason}")
 
     def _say(self, text: str) -> None:
@@ -127,7 +130,9 @@ class _Router:
     def run(self, call: Call) -> Any:
         if self._pending:
             self._begin_if_compiled(self._pending)
+        size = call.gradients.nbytes * (1 if call.scatters else 2)
         if self._sums and self._is_coded(self._sums, call):
+            _ledger.note_replaced(size)
             averages = call.op == dist.ReduceOp.AVG
             # The program may give a tensor other storage while the call is in flight.
             tensors = call.output.data, call.gradients.data
@@ -137,6 +142,8 @@ class _Router:
                 return work
             work.wait()
             return None
+        if self._sums or self._pending:
+            _ledger.note_torch(Part.GRADIENTS, size)
         exact = call.exact()
         # The queue keeps the order of the calls, and supplies the future that gloo's reduce-scatter lacks.
         lacks_future = call.scatters and not self._has_nccl and call.output.device.type in FAST_GBITS
@@ -145,10 +152,10 @@ class _Router:
         return exact
 
 
-_routers: dict[tuple[Any, torch.device], _Router] = {}
+_routers: dict[tuple[dist.ProcessGroup, torch.device], _Router] = {}
 
 
-def _obstacle(call: Call, group: Any) -> str:
+def _obstacle(call: Call, group: dist.ProcessGroup) -> str:
     """Returns the kind of call, if only torch can serve it."""
     for tensor in call.output, call.gradients:
         if type(tensor) not in (Tensor, torch.nn.Parameter) or tensor.layout != torch.strided or tensor.is_meta:

@@ -17,8 +17,9 @@ import torch
 from torch import Tensor
 
 from ..._base.streams import borrowed
+from ..._coded.mean import CodedMean
 from ..._coded.reference import store
-from ..._coded.shards import ScatteredSum
+from ..._coded.shards import CodedScatter, ScatteredSum
 from ..._coded.tiles import Matrix
 from .. import variants
 from ..decision.optimizers import UNCORRECTED_BITS
@@ -26,7 +27,8 @@ from ..memory import account_of
 from ..models.fsdp.collectives import ShardCollectives
 from ..transport.compressor import Bucket
 from ..transport.groups import new_group
-from ..transport.network import Collective
+from ..transport.layout import Layout
+from ..transport.network import Collective, Network
 from ..transport.pipeline import Call
 from ..transport.ranks import Ranks
 from ..transport.reducer import Reducer
@@ -63,7 +65,7 @@ def _matrices(shape: Sequence[int]) -> list[Matrix]:
 
 
 class _AllReduce(Reducer):
-    def begin(self, bucket: Bucket[Any], values: Tensor, averages: bool) -> Callable[[], Tensor]:
+    def begin(self, bucket: Bucket[CodedMean], values: Tensor, averages: bool) -> Callable[[], Tensor]:
         wait = self.start(bucket, values, 1)
 
         def result() -> Tensor:
@@ -75,11 +77,11 @@ class _AllReduce(Reducer):
 
 class _ReduceScatter(ShardCollectives):
     def __init__(self, ranks: Ranks, machines: list[list[int]]) -> None:
-        super().__init__(ranks, machines, list(range(ranks.size)))
+        super().__init__(Network(ranks, Layout.of_replicas(machines)), list(range(ranks.size)))
         # Under gloo, the pipeline's thread sums inside the machine, while the program may begin an all-reduce.
         self._summing = self.network.grid.row if ranks.has_nccl else new_group(ranks, machines)
 
-    def begin(self, bucket: Bucket[Any], values: Tensor, averages: bool) -> Callable[[], Tensor]:
+    def begin(self, bucket: Bucket[CodedScatter], values: Tensor, averages: bool) -> Callable[[], Tensor]:
         shard = values.new_empty(len(values) // self.ranks.size)
         state = bucket.mean
         total = ScatteredSum(state, self._next_serial(bucket), values.dtype)
@@ -124,7 +126,8 @@ class CodedSums:
             self.max_values = min(ranks.gather(account.essential_room())) / _SCRATCH_BYTES  # Of one call.
         finally:
             account.expected_bytes = 0
-        self._all_reduce = _AllReduce(self._reduce_scatter.network, machines, is_sharded=False)
+        self.network = self._reduce_scatter.network
+        self._all_reduce = _AllReduce(self.network, is_sharded=False)
         self._lock = threading.Lock()  # A future's callback may begin a call.
         self._bucket = functools.lru_cache(_CACHED_SHAPES)(self._new_bucket)
 

@@ -18,6 +18,8 @@ import torch
 import torch.distributed as dist
 from torch import Tensor
 
+from ..._base.streams import Mark, SideStream, borrowed
+
 
 def _addresses(tensor: Tensor) -> range:
     last = sum((size - 1) * stride for size, stride in zip(tensor.shape, tensor.stride()))
@@ -92,9 +94,7 @@ class WorkQueue:
         self._thread: threading.Thread | None = None  # The one that runs the actions.
         self._error: Exception | None = None
         self._unfinished: set[Work] = set()
-        self._stream: Any = None
-        if device.type == "cuda":
-            self._stream = torch.cuda.Stream(device, priority=-1)  # type: ignore[no-untyped-call]
+        self._stream = SideStream(device)
 
     def submit_overlapping(self, begin: Callable[[], Callable[[], None]], output: Tensor, source: Tensor) -> Work:
         """Submits the action that `begin` returns. On a CPU it begins at once, beside the calls that are under way.
@@ -112,11 +112,10 @@ class WorkQueue:
         """Runs the action after the earlier ones, and after what the current stream has queued so far."""
         work = Work(output)
         self._unfinished.add(work)
-        ready = None
-        if self._stream is not None:
-            ready = torch.cuda.current_stream(self._device).record_event()
+        ready = Mark(self._device)
+        with self._stream.current():
             for tensor in output, *inputs:
-                tensor.record_stream(self._stream)
+                borrowed(tensor)
         # A future's callback runs on the thread, and may wait for a collective of its own.
         if self._executor is None or threading.current_thread() is self._thread:
             self._run(action, work, ready)
@@ -124,14 +123,12 @@ class WorkQueue:
             self._executor.submit(self._run, action, work, ready)
         return work
 
-    def _run(self, action: Callable[[], object], work: Work, ready: Any) -> None:
+    def _run(self, action: Callable[[], object], work: Work, ready: Mark) -> None:
         self._thread = threading.current_thread()
         with contextlib.ExitStack() as stack:
             try:
-                if self._stream is not None:
-                    torch.cuda.set_device(self._device)  # A new thread would otherwise make a context on GPU 0.
-                    stack.enter_context(torch.cuda.stream(self._stream))
-                    self._stream.wait_event(ready)
+                stack.enter_context(self._stream.current())
+                ready.wait()
                 if self._error is None:
                     action()
             except Exception as error:  # The program gets it when it waits.

@@ -8,17 +8,20 @@ from typing import Any
 
 import torch
 from torch import Tensor
+from torch.optim import Optimizer
 
+from ..._base.wrapping import Original
 from ..._coded.noise import is_corrected_adam
-from .tuner import DDP_BITS
+from ..models.ddp import is_zero
+from ..setting import DDP_BITS
 
 UNCORRECTED_BITS = 4  # These raise a norm by about 2%, which needs no correction.
 
 
-_lbfgs = weakref.WeakSet[Any]()
+_lbfgs = weakref.WeakSet[Optimizer]()
 
 
-def note_lbfgs(original: Any, optimizer: Any, /, *args: Any, **kwargs: Any) -> None:
+def note_lbfgs(original: Original, optimizer: Optimizer, /, *args: Any, **kwargs: Any) -> None:
     """Stands for LBFGS's constructor, since already its first gradient must be exact."""
     original(optimizer, *args, **kwargs)
     _lbfgs.add(optimizer)
@@ -28,13 +31,13 @@ def has_lbfgs() -> bool:
     return bool(_lbfgs)
 
 
-def trained(optimizer: Any) -> list[Tensor]:
+def trained(optimizer: Optimizer) -> list[Tensor]:
     return [each for group in optimizer.param_groups for each in group["params"] if each.requires_grad]
 
 
-def _min_bits(optimizer: Any) -> int:
-    if type(optimizer).__module__ == "torch.distributed.optim.zero_redundancy_optimizer":
-        optimizer = getattr(optimizer, "optim", None)
+def _min_bits(optimizer: Optimizer) -> int:
+    if is_zero(optimizer):
+        optimizer = getattr(optimizer, "optim", optimizer)
     if is_corrected_adam(optimizer):
         return 1
     if isinstance(optimizer, torch.optim.LBFGS):  # It divides by differences of gradients.
@@ -46,7 +49,7 @@ class GradientUse:
     """What this rank has seen of the optimizers and of clipping."""
 
     def __init__(self) -> None:
-        self.optimizers = weakref.WeakSet[Any]()  # Those that have begun a step.
+        self.optimizers = weakref.WeakSet[Optimizer]()  # Those that have begun a step.
         self.clipped: set[int] = set()  # The ids of the parameters whose norm torch has computed.
 
     def stepped_ids(self) -> set[int]:

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import time
 from collections.abc import Sequence
 from typing import NamedTuple
@@ -10,10 +11,11 @@ from typing import NamedTuple
 import torch
 import torch.distributed as dist
 
-from ..models.model import Wrapped
+from ..models.model import Model, Needs
+from ..setting import DDP_BITS
+from ..timing import Step
 from ..transport.ranks import Ranks
 from .optimizers import UNCORRECTED_BITS
-from .tuner import DDP_BITS, Step
 
 INTERVAL = 32  # Backward passes.
 _PROBE_VALUES = 1 << 22
@@ -37,43 +39,49 @@ class Report(NamedTuple):
     steps: list[Step]
     updates: int  # The backward passes that an optimizer's step has followed.
     min_bits: int
-    exact: list[list[int]]  # For each model, the parameters that must travel without noise.
-    has_lost_worker: bool
-    obstacle: str
+    needs: Sequence[Needs] = ()  # Of each model that has trained.
+    untrained: Sequence[int] = ()  # The numbers of the FSDP models that have only gathered weights.
+    has_lost_worker: bool = False
     compiling: Sequence[int] = ()  # The widths whose kernels are not ready.
     too_large: Sequence[int] = ()  # Those for which a GPU has no room.
 
 
+def _merged_needs(by_rank: Sequence[Needs]) -> Needs:
+    # A hook on one rank alone is a logger's.
+    exact = sorted(set.intersection(*(set(each.exact) for each in by_rank)))
+    return Needs(max(each.obstacle for each in by_rank), exact, any(each.reads_early for each in by_rank))
+
+
 def merge(ranks: Ranks, own: Report) -> Report:
     """Returns the same report on all ranks. Every rank must call this after the same backward pass."""
-    reports = [Report(*fields) for fields in ranks.gather(own)]
+    gathered = ranks.gather((own._replace(needs=()), [dataclasses.astuple(each) for each in own.needs]))
+    reports = [Report(*fields)._replace(needs=[Needs(*each) for each in needs]) for fields, needs in gathered]
     # The least wait is the link's, since the other ranks have also waited for the slowest.
     by_step = zip(*(report.steps for report in reports))
     steps = [min((Step(*fields) for fields in each), key=lambda step: step.wait_seconds) for each in by_step]
-    # A hook on one rank alone is a logger's.
-    exact = [sorted(set.intersection(*map(set, each))) for each in zip(*(report.exact for report in reports))]
+    steps = [step._replace(kind=first[0]) for step, first in zip(steps, reports[0].steps)]
     return Report(
         steps,
         max(report.updates for report in reports),
         max(report.min_bits for report in reports),
-        exact,
+        [_merged_needs(each) for each in zip(*(report.needs for report in reports))],
+        sorted(set.intersection(*(set(report.untrained) for report in reports))),
         any(report.has_lost_worker for report in reports),
-        max(report.obstacle for report in reports),
         [bits for report in reports for bits in report.compiling],
         [bits for report in reports for bits in report.too_large],
     )
 
 
-def with_probed_waits(steps: list[Step], model: Wrapped) -> list[Step]:
+def with_probed_waits(steps: list[Step], model: Model) -> list[Step]:
     """Times an all-reduce for a model whose own collectives queue behind DDP's, and so hide the wait for the link.
 
     Every rank must call this after the same backward pass.
     """
-    shard = model.value_count * model.copies.size / model.ranks.size
+    shard = model.value_count * model.peers.size / model.ranks.size
     probe = torch.zeros(min(int(shard) + 1, _PROBE_VALUES), dtype=min(model.dtypes, key=str), device=model.ranks.device)
     probe[0].item()
     begin = time.monotonic()
-    dist.all_reduce(probe, group=model.copies.group)
+    dist.all_reduce(probe, group=model.peers.group)
     probe[0].item()
     seconds = (time.monotonic() - begin) * shard / len(probe)
     return [

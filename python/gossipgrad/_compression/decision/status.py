@@ -4,8 +4,8 @@
 from __future__ import annotations
 
 from ..._coded.schedule import Topology
-from ..setting import VARIABLE, say
-from .tuner import DDP_BITS, Tuner
+from ..setting import DDP_BITS, VARIABLE, say
+from .tuner import Tuner
 
 
 def _width(bits: int) -> str:

@@ -8,18 +8,22 @@ time that was measured with a width replaces its forecast, until the link or the
 from __future__ import annotations
 
 import collections
+import math
 import statistics
 from collections.abc import Sequence
-from typing import NamedTuple
 
-DDP_BITS = 32  # Stands for DDP's all-reduce, whatever the gradients' type.
+from ..setting import DDP_BITS
+from ..timing import Step
+
 WINDOW = 16  # The steps that a decision looks back on.
 
 # A step counts as so much longer. That is more than the steps that noise costs, so that it needs a clear gain.
-_PRICES = {DDP_BITS: 0.97, 8: 1.0, 4: 1.03, 2: 1.12, 1: 1.35}
+_PRICES = {DDP_BITS: 0.97, 8: 1.0, 4: 1.03, 2: 1.08, 1: 1.35}
 _FIRST_DDP_PRICE = 0.9  # The first compressed step ends the equality with DDP's result.
 _FIRST_STEPS = 8  # These are timed under DDP, unless fewer leave no doubt.
 _TRIAL_STEPS = 4
+_FAILED_TRIAL_STEPS = 2  # These end a trial that is
+_FAILED_TRIAL_LOSS = 1.15  # so many times as costly as a width that has been measured.
 _CLEAR_WAIT_SECONDS = 2.0
 _CLEAR_GAIN = 2.0
 _CHANGES = (1.25, 3.0)  # The factors by which a step, or its wait, must differ to outdate what was measured.
@@ -29,14 +33,6 @@ _HIDDEN_SHARE = 0.5  # Of the computing, during which the link can work.
 _SCALE_BITS = 0.2  # These travel with each value.
 _GATHERED_BITS = 32  # FSDP usually gathers 16-bit weights twice in a step.
 _WEIGHT_BITS = 4  # The bound on their error often keeps coded weights at this width.
-
-
-class Step(NamedTuple):
-    """The time from the end of one backward pass that averages gradients to the end of the next."""
-
-    kind: int  # Steps of one kind train the same models.
-    seconds: float
-    wait_seconds: float  # The part by which the exchange has outlasted the computing.
 
 
 class Tuner:
@@ -86,11 +82,14 @@ class Tuner:
         return wider if best == self.bits and self._affords_trial(wider) else best
 
     def _summarize(self) -> None:
-        """Takes medians, which ignore an evaluation or a save. Leaving DDP first takes a wait in every step."""
+        """Takes medians, which ignore a single evaluation or a save. Leaving DDP first takes a wait in every step."""
         self.step_seconds = 0.0
         self.wait_seconds = 0.0
-        for kind in sorted({step.kind for step in self._steps}):
-            steps = [step for step in self._steps if step.kind == kind]
+        infers_often = sum(step.infers for step in self._steps) > 1
+        by_kind = collections.defaultdict(list)
+        for step in self._steps:
+            by_kind[step.kind, step.infers and infers_often].append(step)
+        for steps in by_kind.values():
             waits = [step.wait_seconds for step in steps]
             wait = statistics.median_low(waits) if self._has_compressed else min(waits)
             computing = statistics.median_low(step.seconds - step.wait_seconds for step in steps)
@@ -100,6 +99,10 @@ class Tuner:
     def _has_enough_steps(self, allowed: Sequence[int]) -> bool:
         if len(self._steps) >= (_TRIAL_STEPS if self._has_compressed else _FIRST_STEPS):
             return True
+        if len(self._steps) >= _FAILED_TRIAL_STEPS and self._has_compressed:
+            known = [self._cost(bits) for bits in allowed if bits in self._measured]
+            if self._cost(self.bits) > _FAILED_TRIAL_LOSS * min(known, default=math.inf):
+                return True
         has_waited_long = self.wait_seconds * len(self._steps) > _CLEAR_WAIT_SECONDS
         return has_waited_long and self._cost(self.bits) > _CLEAR_GAIN * min(map(self._cost, allowed))
 

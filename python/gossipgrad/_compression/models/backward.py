@@ -5,11 +5,12 @@ from __future__ import annotations
 
 import weakref
 from collections.abc import Callable
-from typing import Any
+
+from torch.utils.hooks import RemovableHandle
 
 from ..timing import Moment, StepTimer
 from ..torch_private import after_backward, backward_task, is_in_backward, running_node
-from .model import Wrapped
+from .model import Model
 
 
 class BackwardPasses:
@@ -19,15 +20,15 @@ class BackwardPasses:
     """
 
     def __init__(
-        self, timer: StepTimer, on_begin: Callable[[Wrapped], None], on_end: Callable[[list[Wrapped]], None]
+        self, timer: StepTimer, on_begin: Callable[[Model], None], on_end: Callable[[list[Model]], None]
     ) -> None:
         self._timer = timer
         self._on_begin = on_begin
         self._on_end = on_end
-        self._accumulating = weakref.WeakSet[Wrapped]()
-        self._collectives: dict[Wrapped, int] = {}  # of each model's group, when this pass reached it
+        self._accumulating = weakref.WeakSet[Model]()
+        self._collectives: dict[Model, int] = {}  # of each model's group, when this pass reached it
         self._tasks: set[int] = set()
-        self._handles: list[Any] = []
+        self._handles: list[RemovableHandle] = []
 
     def forget_failed(self) -> None:
         """A pass that has raised, as for want of memory, runs no callbacks."""
@@ -36,11 +37,11 @@ class BackwardPasses:
                 model.forget_failed()
             self._collectives, self._tasks = {}, set()
 
-    def reach(self, model: Wrapped) -> None:
+    def reach(self, model: Model) -> None:
         if model not in self._collectives:
             self._on_begin(model)
             self._collectives[model] = model.reductions()
-            model.has_coded = False
+            model.has_coded &= model.finalizes_later
             if model not in self._accumulating:
                 self._accumulating.add(model)
                 model.begin_step()
@@ -51,7 +52,7 @@ class BackwardPasses:
             self._tasks.add(task)
             after_backward(self._computed)
 
-    def _reduced(self) -> list[Wrapped]:
+    def _reduced(self) -> list[Model]:
         counts = self._collectives.items()
         return [model for model, count in counts if model.has_coded or model.reductions() != count]
 
@@ -72,7 +73,15 @@ class BackwardPasses:
             return
         while self._handles:
             self._handles.pop().remove()
-        reduced, self._collectives, self._tasks = self._reduced(), {}, set()
+        reduced = [model for model in self._reduced() if not model.finalizes_later]
+        self._collectives = {}
+        self._tasks = set()
+        self._end(reduced)
+
+    def finalize(self, model: Model) -> None:
+        self._end([model])
+
+    def _end(self, reduced: list[Model]) -> None:
         self._accumulating.difference_update(reduced)
         if reduced:
             self._on_end(reduced)

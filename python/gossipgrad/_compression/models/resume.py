@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import weakref
-from typing import Any
 
 import torch
 from torch import Tensor
@@ -14,12 +13,18 @@ from ..._base.fingerprint import fingerprint, is_plain
 from ..._optim.adam_correction import ADAMS
 from ..transport.ranks import Ranks
 
-_loaded = weakref.WeakKeyDictionary[Any, None]()  # The optimizers that have loaded a state, in that order.
+_loaded = weakref.WeakKeyDictionary[
+    torch.optim.Optimizer, None
+]()  # The optimizers that have loaded a state, in that order.
 
 
-def note_load(optimizer: Any) -> None:
+def note_load(optimizer: torch.optim.Optimizer) -> None:
     if type(optimizer) in (torch.optim.SGD, *ADAMS):  # Another one may hold a different shard on each rank.
         _loaded[optimizer] = None
+
+
+def has_loaded() -> bool:
+    return bool(_loaded)
 
 
 def equalize_loaded(copies: Ranks, parameters: list[Tensor]) -> None:

@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the coded collectives of DDP and FSDP share: the present width, and the accounts of traffic and noise."""
+"""What the coded collectives of DDP and FSDP share: the present width, and the account of noise."""
 
 from __future__ import annotations
 
 import abc
 import dataclasses
+import functools
 from typing import Any, Generic, TypeVar
 
 import torch
@@ -12,8 +13,8 @@ import torch
 from ..._coded.mean import CodedMean
 from ..._coded.noise import Noise
 from ..._coded.shards import CodedScatter
-from ..decision.tuner import DDP_BITS
 from ..memory import Grant
+from ..setting import DDP_BITS
 from .network import Network
 
 MAX_FEEDBACK_BITS = 4  # With more, the noise is too small to be worth the memory.
@@ -28,30 +29,31 @@ class Bucket(Generic[_Mean]):
     parameter_ids: list[int]
     mean: _Mean
 
+    @functools.cached_property
+    def exact_bytes(self) -> int:
+        """The size of its values that travel without coding."""
+        return 4 * sum(each.rows * each.columns for each in self.mean.matrices if not each.is_coded)
+
 
 class Compressor(abc.ABC):
     """Every rank must make the same calls in the same order. `bits` may change between two backward passes."""
 
-    def __init__(self, network: Network, replicas: list[list[int]]) -> None:
+    def __init__(self, network: Network) -> None:
         self.network = network
         self.ranks = network.ranks
-        self.replicas = replicas
+        self.replicas = network.layout.replicas
         self.bits = DDP_BITS
         self.feedback = Grant(self.ranks.device, "feedback (none with GOSSIPGRAD_BITS=8)")
         self._serial = 0
         self._measured: dict[Bucket[Any], None] = {}  # Those that have run since the last review, in that order.
 
+    @property
+    def is_on(self) -> bool:
+        return self.bits != DDP_BITS
+
     @abc.abstractmethod
     def plan_feedback(self, values: int) -> None:
         """Decides whether a model of so many values gets feedback."""
-
-    def take_traffic(self) -> tuple[int, int]:
-        """Returns the messages and bytes that this machine has sent through torch since the last call."""
-        traffic = self.network.traffic
-        taken = traffic.messages * len(self.replicas[0]), traffic.size * len(self.replicas[0])
-        traffic.messages = 0
-        traffic.size = 0
-        return taken
 
     def _next_serial(self, bucket: Bucket[Any]) -> int:
         if bucket.parameter_ids:

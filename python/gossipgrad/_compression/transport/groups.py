@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import contextlib
-import datetime
 import os
 import uuid
 from typing import Any
@@ -15,11 +14,9 @@ import torch.distributed as dist
 from .. import torch_private
 from ..memory import account_of
 from ..setting import Unavailable
-from .layout import own_address
 from .ranks import Ranks
 
 _COMMUNICATOR_BYTES = 1 << 29  # An estimate, until it has been made.
-_CONNECT_TIMEOUT = datetime.timedelta(seconds=60)
 
 
 def order_launches() -> None:
@@ -47,28 +44,8 @@ def new_group(ranks: Ranks, members: list[list[int]], backend: str | None = None
     return torch_private.new_named_group(name, in_world, backend, ranks.timeout, device)
 
 
-def new_host_group(ranks: Ranks, members: list[list[int]]) -> Any:
-    """Makes a gloo group across the machines of an NCCL program, whose host names may not resolve.
-
-    Every rank must call this. All raise Unavailable, or none.
-    """
-    address = None if all(ranks.gather("GLOO_SOCKET_IFNAME" in os.environ)) else own_address(ranks)
-    own = next(each for each in members if ranks.rank in each)
-    name = ranks.gather(f"gossipgrad-{uuid.uuid4().hex}")[own[0]]
-    made = []
-
-    def connect() -> None:
-        try:
-            made.append(torch_private.new_gloo(name, own.index(ranks.rank), len(own), address, _CONNECT_TIMEOUT))
-        except (AttributeError, RuntimeError) as error:
-            raise Unavailable(f"gloo cannot connect the machines; set GLOO_SOCKET_IFNAME: {error}") from error
-
-    ranks.everywhere(connect)
-    return made[0]
-
-
 class Grid:
-    """This rank's two groups: its *row* inside the machine, and its *column* of one rank on each machine."""
+    """This rank's two groups: its *row* inside the machine, and under NCCL its *column* across the machines."""
 
     def __init__(self, ranks: Ranks, rows: list[list[int]], columns: list[list[int]]) -> None:
         """Every rank must call this. All raise Unavailable if a GPU has no room for the communicators."""
@@ -78,7 +55,7 @@ class Grid:
             ranks.everywhere(lambda: self._check_room(communicator_bytes(ranks, rows)))
         with account_of(ranks.device).measuring_communicators() if ranks.has_nccl else contextlib.nullcontext():
             self.row = new_group(ranks, rows)
-            self.column = new_group(ranks, columns)
+            self.column = new_group(ranks, columns) if ranks.has_nccl else None
             if ranks.has_nccl:
                 self._connect(ranks)
 

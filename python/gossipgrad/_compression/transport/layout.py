@@ -1,30 +1,53 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Which ranks form a replica, and at which addresses the machines reach each other."""
+"""Finds which ranks form a replica, and which of them exchange values."""
 
 from __future__ import annotations
 
 import collections
-import contextlib
-import ipaddress
 import math
 import os
-import struct
-from collections.abc import Iterator
-from pathlib import Path
+from collections.abc import Sequence
+from typing import NamedTuple
 
 from ..setting import Unavailable, is_job
+from .addresses import host_id
 from .ranks import Ranks
 
-_ESTABLISHED = "01"
+
+class Layout(NamedTuple):
+    """Arranges all ranks. Those of a *row* work together inside a machine, and those of a *column* across the link."""
+
+    replicas: list[list[int]]
+    rows: list[list[int]]
+    columns: list[list[int]]
+
+    @classmethod
+    def of_replicas(cls, replicas: list[list[int]]) -> Layout:
+        return cls(replicas, replicas, [list(column) for column in zip(*replicas)])
+
+    @classmethod
+    def of_shards(cls, machines: list[list[int]], groups: list[list[int]]) -> Layout:
+        """Takes each rank's shard group, of which tensor parallelism has several. Raises Unavailable."""
+        grids = [shard_rows(group, machines) for group in sorted(set(map(tuple, groups)))]
+        if len(set(map(len, grids))) > 1:
+            raise Unavailable("FSDP's groups span unequally many machines")
+        columns = [list(column) for grid in grids for column in zip(*grid)]
+        return cls(machines, [row for grid in grids for row in grid], columns)
+
+
+def shard_rows(group: Sequence[int], machines: list[list[int]]) -> list[list[int]]:
+    """Returns the ranks that a shard group has on each machine. Raises Unavailable."""
+    rows = [[rank for rank in machine if rank in group] for machine in machines]
+    rows = [row for row in rows if row]
+    if len(rows) == 1:
+        raise Unavailable("FSDP shards inside each machine, and other traffic uses the link")
+    if len(set(map(len, rows))) > 1:
+        raise Unavailable("the machines hold unequally many of FSDP's shards")
+    return rows
 
 
 class OneMachine(Unavailable):
     """No link lies between the ranks."""
-
-
-def host_id() -> str:
-    """Equal for processes that share a loopback interface."""
-    return Path("/proc/sys/kernel/random/boot_id").read_text().strip() + os.readlink("/proc/self/ns/net")
 
 
 def find_replicas(ranks: Ranks, shard_group: list[int] | None, is_forced: bool) -> list[list[int]]:
@@ -46,41 +69,3 @@ def find_replicas(ranks: Ranks, shard_group: list[int] | None, is_forced: bool) 
     if is_job() and replicas != machines:
         raise Unavailable("each worker must hold one whole replica, with equally many processes")
     return replicas
-
-
-def own_address(ranks: Ranks) -> str:
-    """The one by which torch's own connections reach this machine. Raises Unavailable."""
-    if len(set(ranks.everywhere(host_id))) == 1:
-        return "127.0.0.1"
-    found = ranks.everywhere(lambda: (host_id(), sorted(set(_connections()))))
-    host = found[ranks.rank][0]
-    own = {here for other, pairs in found if other == host for here, _ in pairs}
-    seen = collections.Counter(there for other, pairs in found if other != host for _, there in pairs if there in own)
-
-    def choose() -> str:
-        if not seen:
-            raise Unavailable("the other machines reach this one through NAT")
-        return str(seen.most_common(1)[0][0])
-
-    return str(ranks.everywhere(choose)[ranks.rank])
-
-
-def _connections() -> Iterator[tuple[str, str]]:
-    """The two addresses of each TCP connection that leads from this process to another machine."""
-    files = set()
-    for descriptor in Path("/proc/self/fd").iterdir():
-        with contextlib.suppress(OSError):
-            files.add(os.readlink(descriptor))
-    for table in Path("/proc/self/net").glob("tcp*"):
-        for row in map(str.split, table.read_text().splitlines()[1:]):
-            if row[3] == _ESTABLISHED and f"socket:[{row[9]}]" in files:
-                here, there = map(_address, row[1:3])
-                if here != there and not there.is_loopback:
-                    yield str(here), str(there)
-
-
-def _address(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
-    """The kernel prints 32-bit words in the host's byte order."""
-    words = [int(text[at : at + 8], 16) for at in range(0, text.index(":"), 8)]
-    address = ipaddress.ip_address(struct.pack(f"={len(words)}I", *words))
-    return getattr(address, "ipv4_mapped", None) or address

@@ -8,7 +8,6 @@ import enum
 import functools
 import time
 from collections.abc import Callable
-from typing import Any
 
 import torch
 import torch.distributed as dist
@@ -16,8 +15,9 @@ from torch import Tensor
 
 from ..._coded.schedule import Hop, mean_schedule, shard_schedule
 from ..setting import Unavailable, fixed_bits, mode, site_label
-from .groups import Grid, new_group, new_host_group
-from .layout import host_id
+from .addresses import host_id
+from .groups import Grid, new_group
+from .layout import Layout
 from .pipeline import MAX_BATCHES, Pipeline, Traffic
 from .probe import Probe
 from .ranks import Ranks
@@ -40,7 +40,7 @@ class Collective(enum.IntEnum):
     ALL_GATHER = 6
 
 
-def all_gather(own: Tensor, group: Any) -> Tensor:
+def all_gather(own: Tensor, group: dist.ProcessGroup | None) -> Tensor:
     """Returns the tensors of all ranks, stacked."""
     if group is None:
         return own[None]
@@ -52,17 +52,21 @@ def all_gather(own: Tensor, group: Any) -> Tensor:
 class Network:
     """Connects the ranks as a Grid. Machines are numbered as in this rank's column."""
 
-    def __init__(self, ranks: Ranks, rows: list[list[int]], columns: list[list[int]] | None = None) -> None:
+    def __init__(self, ranks: Ranks, layout: Layout) -> None:
         """Every rank must call this. All raise Unavailable, or none."""
         self.ranks = ranks
-        self.columns = columns or [list(column) for column in zip(*rows)]
-        self.machine = next(column.index(ranks.rank) for column in self.columns if ranks.rank in column)
-        self.grid = Grid(ranks, rows, self.columns)
+        self.layout = layout
+        self._column = next(column for column in layout.columns if ranks.rank in column)
+        self.machine = self._column.index(ranks.rank)
+        self.machine_count = len(self._column)
+        if not ranks.has_nccl:
+            ranks.host_group()
+        self.grid = Grid(ranks, layout.rows, layout.columns)
         self.relay: Relay | None = None
         self.round_trip_seconds = 0.0
         self.traffic = Traffic()
         self._pipelines: dict[Collective, Pipeline] = {}
-        self._host_row = new_group(ranks, rows, "gloo")
+        self._host_row = new_group(ranks, layout.rows, "gloo")
         self._round_seconds = self._time_round() if ranks.has_nccl else 0.0
         self._rounds_in_step = MAX_BATCHES
         self._survey()
@@ -70,11 +74,10 @@ class Network:
     @functools.cached_property
     def _wire(self) -> GlooWire:
         """Every rank must take it for the first time at once. All raise Unavailable, or none."""
-        group = new_host_group(self.ranks, self.columns) if self.ranks.has_nccl else self.grid.column
-        return GlooWire(group, self.ranks.timeout, self.traffic)
+        return GlooWire(self.ranks.host_group(), self._column, self.traffic)
 
     def _time_round(self) -> float:
-        sent = torch.zeros(len(self.columns[0]), dtype=torch.float32, device=self.ranks.device)
+        sent = torch.zeros(self.machine_count, dtype=torch.float32, device=self.ranks.device)
         seconds = []
         for _ in range(_TRIALS):
             begin = time.monotonic()
@@ -84,7 +87,7 @@ class Network:
         return float(max(self.ranks.gather(min(seconds))))
 
     def _survey(self) -> None:
-        column = self.columns[0]
+        column = self.layout.columns[0]
         must_repeat = mode() == "compress" and bool(fixed_bits())  # Its result must not depend on a clock.
         hosts, labels, repeats = zip(*self.ranks.gather((host_id(), site_label(), must_repeat)))
         seconds = None
@@ -105,6 +108,14 @@ class Network:
     def blocks_host(self) -> bool:
         return self.relay is not None or not self.ranks.has_nccl
 
+    def take_traffic(self) -> tuple[int, int]:
+        """Returns the messages and bytes that this machine has sent through torch since the last call."""
+        machine_ranks = len(self.layout.replicas[0])
+        taken = self.traffic.messages * machine_ranks, self.traffic.size * machine_ranks
+        self.traffic.messages = 0
+        self.traffic.size = 0
+        return taken
+
     def set_computing_seconds(self, seconds: float) -> None:
         """Fits NCCL's rounds into a step. Every rank must give the same figure between the same two steps."""
         if self._round_seconds:
@@ -122,6 +133,7 @@ class Network:
         hops = self._hops(collective)
         if self.blocks_host:
             return StreamedPipeline(hops, self.relay or self._wire, collective, self.machine, self.ranks.device)
+        assert self.grid.column is not None
         return RoundPipeline(hops, self.grid.column, self.ranks.device, self.traffic)
 
     def pipeline(self, collective: Collective) -> Pipeline:

@@ -90,10 +90,17 @@ class RowOrder:
 
 @dataclasses.dataclass
 class Traffic:
-    """What this rank has sent through torch."""
+    """What this rank has sent. Sizes are in bytes."""
 
-    messages: int = 0
-    size: int = 0  # In bytes.
+    messages: int = 0  # This and the next are what torch has carried since the last report.
+    size: int = 0
+    total_size: int = 0  # Since the start, on any route.
+
+    def count(self, sizes: list[int]) -> None:
+        """Notes messages that torch carries."""
+        self.messages += sum(map(bool, sizes))
+        self.size += sum(sizes)
+        self.total_size += sum(sizes)
 
 
 class Pipeline(abc.ABC):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the ranks tell each other through the program's own process group, whose timeout applies.
+"""What the ranks of a process group tell each other. It travels apart from that group, whose timeout applies.
 
 All ranks must make each call of Ranks, at the same place in their order of collectives.
 """
@@ -20,17 +20,16 @@ from torch import Tensor
 from ..._base.errors import Error
 from .. import torch_private
 from ..setting import Unavailable
+from .host_group import HostGroup, host_group_of
 
 _BUCKET_VALUES = 1 << 22
-_MAX_DIRECT = 8  # ranks; gloo adds about 500 bytes to each message
-_TAG = 0x67677261  # apart from the program's own
 _HEAD_BYTES = 256  # A gathered text up to this length takes only one collective.
 _LENGTH_BYTES = 8
 _ANNOUNCE_SECONDS = 3
 _POLL_SECONDS = 0.05
 
 
-def is_known(group: Any) -> bool:
+def is_known(group: dist.ProcessGroup) -> bool:
     is_counted = torch_private.collectives_so_far(group) is not None
     return is_counted and any(name in dist.get_backend_config(group) for name in ("gloo", "nccl"))
 
@@ -57,9 +56,21 @@ def are_all_present() -> bool:
 
 
 class Ranks:
-    def __init__(self, group: Any, device: torch.device) -> None:
-        self.group, self.device = group, device
-        self.rank, self.size = dist.get_rank(group), dist.get_world_size(group)
+    """The members of a process group. Without a `host` group, the first collective makes one."""
+
+    def __init__(self, group: dist.ProcessGroup, device: torch.device, host: HostGroup | None = None) -> None:
+        self.group = group
+        self.device = device
+        self.rank = dist.get_rank(group)
+        self.size = dist.get_world_size(group)
+        self._host = host
+
+    def host_group(self) -> HostGroup:
+        """Raises Unavailable on all ranks, or on none."""
+        host = self._host or host_group_of(self.group, self.timeout)
+        if isinstance(host, str):
+            raise Unavailable(host)
+        return host
 
     @property
     def timeout(self) -> datetime.timedelta:
@@ -71,28 +82,14 @@ class Ranks:
         return self.device.type == "cuda" and "nccl" in dist.get_backend_config(self.group)
 
     def rows(self, own: Tensor) -> Tensor:
-        """Each rank's vector, on the host."""
-        own = own.to(self.device)
-        table = own.new_zeros(self.size, len(own))
-        if own.is_cpu and self.size > _MAX_DIRECT:
-            return self._by_doubling(own, table)
-        if own.is_cpu:  # one hop, where gloo's other collectives go round a ring
-            dist.all_to_all_single(table, own.repeat(self.size, 1), group=self.group)
-        else:
+        """Returns each rank's vector, on the host."""
+        try:
+            return self.host_group().gather(own.cpu())
+        except Unavailable:  # Only NCCL connects the machines.
+            table = torch.zeros(self.size, len(own), dtype=own.dtype, device=self.device)
             table[self.rank] = own
             dist.all_reduce(table, group=self.group)
-        return table.cpu()
-
-    def _by_doubling(self, own: Tensor, table: Tensor) -> Tensor:
-        """Bruck's all-gather, in ceil(log2 size) messages."""
-        table[0], known = own, 1
-        while known < self.size:
-            count = min(known, self.size - known)
-            sent = self.group.send([table[:count]], (self.rank - known) % self.size, _TAG)
-            self.group.recv([table[known : known + count]], (self.rank + known) % self.size, _TAG).wait()
-            sent.wait()
-            known += count
-        return table.roll(self.rank, 0)
+            return table.cpu()
 
     def gather(self, value: Any) -> list[Any]:
         """As JSON: torch's own gather of objects would unpickle what other machines send."""
@@ -107,11 +104,7 @@ class Ranks:
 
     def total(self, own: Tensor) -> Tensor:
         """Returns the sum of all ranks' vectors on the host, with the same bits on each."""
-        if self.device.type == "cpu":
-            return functools.reduce(torch.add, self.rows(own).unbind())
-        own = own.to(self.device, copy=True)
-        dist.all_reduce(own, group=self.group)
-        return own.cpu()
+        return functools.reduce(torch.add, self.rows(own).unbind())
 
     def everywhere(self, action: Callable[[], Any]) -> list[Any]:
         """Gathers the results. If the action fails on any rank, all raise Unavailable."""

@@ -10,6 +10,7 @@ import torch
 import torch.distributed as dist
 from torch import Tensor
 
+from ..._base.streams import borrowed
 from ..._coded.mean import CodedMean, Place
 from ..._coded.schedule import mean_schedule
 from ..._coded.tiles import Matrix
@@ -21,8 +22,9 @@ from .pipeline import Call, Pending
 class Reducer(Compressor):
     """Averages the buckets of DDP and HSDP. A `step_share` is a bucket's part of all values of a step."""
 
-    def __init__(self, network: Network, replicas: list[list[int]], is_sharded: bool) -> None:
-        super().__init__(network, replicas)
+    def __init__(self, network: Network, is_sharded: bool) -> None:
+        super().__init__(network)
+        replicas = self.replicas
         own = [self.ranks.rank] if is_sharded else replicas[network.machine]
         self._place = Place(network.machine, len(replicas), own.index(self.ranks.rank), len(own), network.topology)
 
@@ -66,8 +68,21 @@ class Reducer(Compressor):
         call = Call(begin, mean.stages(serial, lambda: values), end, mean.widths, mean.total_bytes, step_share)
         return functools.partial(pipeline.wait, pipeline.start(call))
 
-    def start_shard(self, bucket: Bucket[CodedMean], values: Tensor, step_share: float) -> Callable[[], Tensor]:
-        """Begins the mean of a shard, which it overwrites and does not keep. The result returns that mean."""
+    def start_apart(
+        self, bucket: Bucket[CodedMean], values: Tensor, step_share: float
+    ) -> tuple[Callable[[], Tensor], int]:
+        """Begins the mean of values that it may overwrite, and does not keep.
+
+        Returns a function that waits for that mean, and the bytes that it holds.
+        """
+        if self._place.shares > 1:
+            wait = self.start(bucket, copy := values.clone(), step_share)
+
+            def averaged_copy() -> Tensor:
+                wait()
+                return borrowed(copy)
+
+            return averaged_copy, copy.nbytes
         serial = self._prepare(bucket)
         mean = bucket.mean
         scratch = functools.partial(torch.empty, len(values), dtype=values.dtype, device=values.device)
@@ -79,4 +94,4 @@ class Reducer(Compressor):
             mean.decode(serial, pending.take(), averaged := scratch())
             return averaged
 
-        return result
+        return result, mean.total_bytes

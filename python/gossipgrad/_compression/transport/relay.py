@@ -13,9 +13,10 @@ import socket
 import struct
 import threading
 from collections.abc import Callable
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from torch import Tensor
+from torch.distributed import Work
 
 from ..setting import ROUTE_VARIABLE
 from .wire import LANES, GlooWire, Pieces, Transfer
@@ -51,7 +52,7 @@ class Relay:
         self._lanes: dict[int, socket.socket] = {}
         self._lock = threading.Lock()  # It guards `failure` and the next three.
         self._unsettled: dict[int, Pieces] = {}  # By tag.
-        self._offers: list[Any] = []
+        self._offers: list[Work] = []
         self._has_reported = False
         self._watched = self._connect(_WATCHER, None)
         self._watcher = threading.Thread(target=self._watch, name="gossipgrad-relay", daemon=True)
@@ -100,12 +101,13 @@ class Relay:
     def expect(self, lane: int, pieces: Pieces) -> Transfer:
         return _RelayedTransfer(self, lane, self._spare.next_tag(lane), pieces)
 
-    def send(self, lane: int, tag: int, sent: Pieces, expected: Pieces) -> list[Any] | None:
+    def send(self, lane: int, tag: int, sent: Pieces, expected: Pieces) -> list[Work] | None:
         """Returns None if the worker has been given them, and otherwise the spare wire's work."""
         with self._lock:
             if self.failure:
                 return self._spare.send(tag, sent) if self._on_fall_back else []
             self._unsettled[tag] = sent
+            self._spare.traffic.total_size += sum(piece.numel() for piece in sent.values())
         sizes = [side[each].numel() if each in side else 0 for side in (sent, expected) for each in self._machines]
         try:
             if lane not in self._lanes:  # The worker's own deadline comes first, and names who is missing.
@@ -119,7 +121,7 @@ class Relay:
             return []
         return None
 
-    def receive(self, lane: int, tag: int, expected: Pieces, spare_work: list[Any] | None) -> None:
+    def receive(self, lane: int, tag: int, expected: Pieces, spare_work: list[Work] | None) -> None:
         """Takes what send() has returned."""
         if spare_work is None:
             try:
@@ -155,7 +157,7 @@ class _RelayedTransfer:
         self._lane = lane
         self._tag = tag
         self._expected = expected
-        self._spare_work: list[Any] | None = None
+        self._spare_work: list[Work] | None = None
 
     def send(self, pieces: Pieces) -> None:
         self._spare_work = self._relay.send(self._lane, self._tag, pieces, self._expected)

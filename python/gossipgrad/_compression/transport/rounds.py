@@ -27,7 +27,7 @@ class _Load(NamedTuple):
 
 
 class RoundPipeline(Pipeline):
-    def __init__(self, hops: list[Hop], group: Any, device: torch.device, traffic: Traffic) -> None:
+    def __init__(self, hops: list[Hop], group: dist.ProcessGroup, device: torch.device, traffic: Traffic) -> None:
         super().__init__(device)
         self._orders = [RowOrder(hop, device) for hop in hops]
         self._group = group
@@ -84,5 +84,4 @@ class RoundPipeline(Pipeline):
         pieces = torch.split(received, [size for each in sizes for size in each])
         self._arriving = [load._replace(pieces=pieces[index :: len(loads)]) for index, load in enumerate(loads)]
         del sent_sizes[self._group.rank()]
-        self._traffic.messages += sum(map(bool, sent_sizes))
-        self._traffic.size += sum(sent_sizes)
+        self._traffic.count(sent_sizes)

@@ -4,15 +4,15 @@
 from __future__ import annotations
 
 import collections
-import datetime
-from typing import Any, Protocol
+from typing import Protocol
 
 from torch import Tensor
+from torch.distributed import Work
 
+from .host_group import CHANNEL_TAGS, HostGroup
 from .pipeline import Traffic
 
 LANES = 16
-_TAGS = 1 << 30
 
 Pieces = dict[int, Tensor]  # Contiguous bytes on the host, by machine.
 
@@ -36,30 +36,27 @@ class Wire(Protocol):
 
 
 class GlooWire:
-    """Uses a group with one rank on each machine. Gloo sends a message only once its receiver has asked for it."""
+    """Connects a column of ranks. Gloo sends a message only once its receiver has asked for it."""
 
-    def __init__(self, group: Any, timeout: datetime.timedelta, traffic: Traffic) -> None:
+    def __init__(self, group: HostGroup, column: list[int], traffic: Traffic) -> None:
+        """Every rank of the group must make one."""
+        self.traffic = traffic
+        self.wait = group.wait
         self._group = group
-        self._timeout = timeout
-        self._traffic = traffic
+        self._column = column
+        self._first_tag = group.new_channel()
         self._counts = collections.Counter[int]()
 
     def next_tag(self, lane: int) -> int:
         self._counts[lane] += 1
-        return (self._counts[lane] * LANES + lane) % _TAGS
+        return self._first_tag + (self._counts[lane] * LANES + lane) % CHANNEL_TAGS
 
-    def send(self, tag: int, pieces: Pieces) -> list[Any]:
-        self._traffic.messages += len(pieces)
-        self._traffic.size += sum(piece.numel() for piece in pieces.values())
-        return [self._group.send([piece], machine, tag) for machine, piece in pieces.items()]
+    def send(self, tag: int, pieces: Pieces) -> list[Work]:
+        self.traffic.count([piece.numel() for piece in pieces.values()])
+        return [self._group.send(piece, self._column[machine], tag) for machine, piece in pieces.items()]
 
-    def receive(self, tag: int, pieces: Pieces) -> list[Any]:
-        return [self._group.recv([piece], machine, tag) for machine, piece in pieces.items()]
-
-    def wait(self, works: list[Any]) -> None:
-        """Empties the list."""
-        while works:
-            works.pop().wait(self._timeout)
+    def receive(self, tag: int, pieces: Pieces) -> list[Work]:
+        return [self._group.receive(piece, self._column[machine], tag) for machine, piece in pieces.items()]
 
     def expect(self, lane: int, pieces: Pieces) -> Transfer:
         return _GlooTransfer(self, self.next_tag(lane), pieces)

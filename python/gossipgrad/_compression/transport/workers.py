@@ -17,8 +17,7 @@ from ..._launch.programs import PROGRAM_SECONDS, ggctl, readable
 from ..._launch.settings import submit_arguments
 from ..._protocol.messages import Request
 from ..setting import ROUTE_VARIABLE, Unavailable, is_job, say
-from .compressor import Compressor
-from .layout import own_address
+from .addresses import confirmed_address, own_sighting
 from .network import Network
 from .ranks import Ranks
 from .relay import Endpoint
@@ -28,6 +27,15 @@ _MAX_STARTS = 4
 _GRACE_SECONDS = 3
 _RELAY_GRACE_SECONDS = 120  # The worker ends once the others have its last messages.
 _LONG_LINK_SECONDS = 0.005  # From this round trip on, the workers' transport is faster than torch's.
+
+
+def _own_address(ranks: Ranks) -> str:
+    """Every rank must call this. All raise Unavailable, or none."""
+    sightings = ranks.everywhere(own_sighting)
+    addresses = ranks.gather(confirmed_address(sightings, ranks.rank))
+    if None in addresses:
+        raise Unavailable(f"the other machines reach this one through NAT (rank {addresses.index(None)})")
+    return str(addresses[ranks.rank])
 
 
 class Workers:
@@ -110,21 +118,21 @@ class Workers:
         if self._link:
             self._link.report(keys)
 
-    def connect(self, reducer: Compressor, route: str, is_retry: bool) -> None:
+    def connect(self, network: Network, route: str, is_retry: bool) -> None:
         """Starts the daemons if need be. Every rank must call this. Only the route `tls` raises if they fail."""
         self._starts = self._starts + 1 if is_retry else 1
         self.stop_daemons(is_clean=False)
-        self._network = reducer.network
+        self._network = network
         if self._starts > _MAX_STARTS and route != "tls":
             return
         is_asked = route in ("workers", "tls")
-        round_trip = reducer.network.round_trip_seconds
+        round_trip = network.round_trip_seconds
         relays = is_asked or (route == "auto" and round_trip >= _LONG_LINK_SECONDS)
         try:
             if not is_job():
-                self._start_daemons(reducer, relays)
+                self._start_daemons(network, relays)
             if relays:
-                self._open_relay(reducer, demands_tls=route == "tls")
+                self._open_relay(network, demands_tls=route == "tls")
         except Unavailable as error:
             self.stop_daemons(is_clean=False)
             if route == "tls":
@@ -142,11 +150,11 @@ class Workers:
         if self._link and is_job():
             self._link.warn(text)
 
-    def _open_relay(self, reducer: Compressor, demands_tls: bool) -> None:
+    def _open_relay(self, network: Network, demands_tls: bool) -> None:
         """Every rank must call this. All raise Unavailable, or none."""
-        ranks = reducer.ranks
-        machines = reducer.replicas
-        if sorted(reducer.network.columns) != [list(column) for column in zip(*machines)]:
+        ranks = network.ranks
+        machines = network.layout.replicas
+        if sorted(network.layout.columns) != [list(column) for column in zip(*machines)]:
             raise Unavailable("FSDP's groups do not have the same ranks on every machine")
         timeout_seconds = ranks.timeout.total_seconds()
         answers = ranks.everywhere(lambda: self._link and self._link.listen(timeout_seconds))
@@ -155,16 +163,16 @@ class Workers:
             raise Unavailable("an earlier process of this command has taken the link to gg-worker")
         if demands_tls and not all(worker["encrypted"] for worker in workers):
             raise Unavailable("they run without TLS, or over RDMA")
-        own = reducer.network.machine
+        own = network.machine
         worker_ranks = [worker["rank"] for worker in workers]
         endpoint = Endpoint(workers[own]["address"], worker_ranks, machines[own].index(ranks.rank), timeout_seconds)
-        reducer.network.open_relay(endpoint, None if demands_tls else self._fall_back)
+        network.open_relay(endpoint, None if demands_tls else self._fall_back)
 
-    def _start_daemons(self, reducer: Compressor, relays: bool) -> None:
+    def _start_daemons(self, network: Network, relays: bool) -> None:
         """Gives the first rank of each replica a worker. Every rank must call this. Raises Unavailable."""
-        ranks = reducer.ranks
-        firsts = [replica[0] for replica in reducer.replicas]
-        ip = own_address(ranks)
+        ranks = network.ranks
+        firsts = [replica[0] for replica in network.layout.replicas]
+        ip = _own_address(ranks)
         connection: socket.socket | None = None
 
         def submit() -> None:

@@ -12,6 +12,7 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
+from ..._compression.transport.host_group import HostGroup
 from ..._compression.transport.ranks import Ranks
 
 _groups = weakref.WeakKeyDictionary[Any, Any]()  # By default process group.
@@ -25,10 +26,11 @@ class Peers:
         self.size = 1
         self._ranks: Ranks | None = None
         if args.world_size > 1 and dist.is_initialized():
+            timeout = datetime.timedelta(seconds=args.ddp_timeout)
             if dist.group.WORLD not in _groups:
-                timeout = datetime.timedelta(seconds=args.ddp_timeout)
                 _groups[dist.group.WORLD] = dist.new_group(backend="gloo", timeout=timeout)
-            self._ranks = Ranks(_groups[dist.group.WORLD], torch.device("cpu"))
+            group = _groups[dist.group.WORLD]
+            self._ranks = Ranks(group, torch.device("cpu"), HostGroup(group, timeout))
             self.rank = self._ranks.rank
             self.size = self._ranks.size
 

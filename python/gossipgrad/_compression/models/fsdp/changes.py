@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Sequence
-from typing import Any
 
 import torch
 from torch import Tensor
 
 from ...._base.streams import borrowed, upload
+from .shard import Shard
 
 _BLOCK_BYTES = 8192  # Each block has a hash of its own.
 _CHUNK_BLOCKS = 8192  # This bounds the temporaries.
@@ -47,18 +47,17 @@ def digest(tensor: Tensor) -> Tensor:
 class ChangeWatch:
     """Watches shards of one type, with a number of operators that does not depend on how many they are."""
 
-    def __init__(self, records: Sequence[Any]) -> None:
-        self.records = records
-        self._device = records[0].device
-        shards = [record._sharded_param_data for record in records]
-        self._block_values = _BLOCK_BYTES // shards[0].itemsize
-        zeros = shards[0].new_zeros(self._block_values)
-        self._paddings = [zeros[len(shard) % self._block_values :] for shard in shards]
-        self.block_counts = [len(shard) // self._block_values + 1 for shard in shards]
+    def __init__(self, shards: Sequence[Shard]) -> None:
+        self.shards = shards
+        self._device = shards[0].record.device
+        self._block_values = _BLOCK_BYTES // shards[0].stored_dtype.itemsize
+        zeros = shards[0].values().new_zeros(self._block_values)
+        self._paddings = [zeros[shard.value_count % self._block_values :] for shard in shards]
+        self.block_counts = [shard.value_count // self._block_values + 1 for shard in shards]
         self._restart(self.hashes())
 
     def _blocks(self) -> Tensor:
-        pairs = zip((record._sharded_param_data for record in self.records), self._paddings)
+        pairs = zip((shard.values() for shard in self.shards), self._paddings)
         return torch.cat([piece for pair in pairs for piece in pair]).view(-1, self._block_values)
 
     def _hash(self, blocks: Tensor) -> Tensor:
@@ -68,14 +67,14 @@ class ChangeWatch:
         return self._hash(self._blocks())
 
     def _versions(self) -> list[int]:
-        return [record.sharded_param._version for record in self.records]
+        return [shard.record.sharded_param._version for shard in self.shards]
 
     def _restart(self, present: Tensor) -> None:
         self.taken = present  # As of the last take().
         self._before_update = present
         self._expected = present  # The hashes that it would have without edits.
         self._expected_versions = self._versions()
-        self._is_written = [False] * len(self.records)
+        self._is_written = [False] * len(self.shards)
 
     def _note_writes(self) -> None:
         for index, (version, expected) in enumerate(zip(self._versions(), self._expected_versions)):
@@ -118,4 +117,8 @@ def take_changes(watches: Sequence[ChangeWatch]) -> Tensor:
     ends = torch.tensor([count for watch in watches for count in watch.block_counts], device="cpu").cumsum(0) - 1
     counts = sums.index_select(1, upload(ends, sums.device)).diff(dim=1, prepend=sums.new_zeros(3, 1))
     counts[1] += upload(torch.tensor([flag for flags in is_written for flag in flags], device="cpu"), sums.device)
+    # A program with master weights of its own, or without an optimizer, makes its update by a write.
+    can_be_edited = [not shard.awaits_update for watch in watches for shard in watch.shards]
+    if not all(can_be_edited):
+        counts[1] *= upload(torch.tensor(can_be_edited, device="cpu"), sums.device)
     return counts.T

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Callable, Sequence
-from typing import Any
 
 import torch
 import torch.distributed as dist
@@ -20,37 +19,21 @@ from ...._coded.mean import Place
 from ...._coded.schedule import shard_schedule
 from ...._coded.shards import CodedDifference, CodedScatter, ScatteredSum
 from ...._coded.tiles import Matrix
-from ...setting import Unavailable
 from ...transport.compressor import MAX_FEEDBACK_BITS, Bucket, Compressor
+from ...transport.layout import shard_rows
 from ...transport.network import Collective, Network, all_gather
 from ...transport.pipeline import Pending
-from ...transport.ranks import Ranks
 
 _CACHED_DIFFERENCES = 512  # Each choice of a layer's tensors for one width has its own tables.
-
-
-def _grid(group: Sequence[int], machines: list[list[int]]) -> list[list[int]]:
-    rows = [[rank for rank in machine if rank in group] for machine in machines]
-    rows = [row for row in rows if row]
-    if len(rows) == 1:
-        raise Unavailable("FSDP shards inside each machine, and other traffic uses the link")
-    if len(set(map(len, rows))) > 1:
-        raise Unavailable("the machines hold unequally many of FSDP's shards")
-    return rows
 
 
 class ShardCollectives(Compressor):
     """Every rank of the shard group must make the same calls in the same order. They raise what torch's raise."""
 
-    def __init__(self, ranks: Ranks, machines: list[list[int]], shard_group: list[int]) -> None:
-        """Every rank of the program must call this. Under tensor parallelism they name several shard groups."""
-        grids = [_grid(group, machines) for group in sorted(set(map(tuple, ranks.gather(shard_group))))]
-        if len(set(map(len, grids))) > 1:
-            raise Unavailable("FSDP's groups span unequally many machines")
-        rows = [row for each in grids for row in each]
-        columns = [list(column) for each in grids for column in zip(*each)]
-        super().__init__(Network(ranks, rows, columns), machines)
-        grid = _grid(shard_group, machines)
+    def __init__(self, network: Network, shard_group: list[int]) -> None:
+        super().__init__(network)
+        ranks = network.ranks
+        grid = shard_rows(shard_group, self.replicas)
         machine = self.network.machine
         self.place = Place(machine, len(grid), grid[machine].index(ranks.rank), len(grid[0]), self.network.topology)
         new_difference = functools.partial(CodedDifference, place=self.place, device=ranks.device)
@@ -76,7 +59,7 @@ class ShardCollectives(Compressor):
         mean = CodedScatter(shards, self.bits, self.place, self.ranks.device)
         return Bucket([id(each) for each in parameters], mean)
 
-    def sum_in_machine(self, gradients: Tensor, factor: float, group: Any) -> Tensor:
+    def sum_in_machine(self, gradients: Tensor, factor: float, group: dist.ProcessGroup | None) -> Tensor:
         """Returns `factor` times this machine's sum of each shard of the column. It overwrites the gradients."""
         rows = gradients.view(len(self._by_column), -1).index_select(0, self._by_column)
         if group is not None:

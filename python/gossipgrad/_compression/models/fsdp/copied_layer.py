@@ -6,41 +6,32 @@ from __future__ import annotations
 import collections
 import math
 from collections.abc import Callable, Hashable, Iterable, Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import torch
 from torch import Tensor
 
 from ...._base.streams import upload
 from ...._coded.shards import MISSED_SHARES, CodedDifference
-from ...._coded.tiles import WIDTHS, Matrix, matrix_of
-from ...decision.tuner import DDP_BITS
+from ...._coded.tiles import WIDTHS
+from ...setting import DDP_BITS
 from .changes import ChangeWatch
 from .collectives import ShardCollectives
+from .shard import Shard
 
 MAX_ERROR = 0.005  # Of a tensor's norm.
-
-
-def shard_matrix(record: Any) -> Matrix:
-    return matrix_of(torch.empty(record.padded_sharded_param_size, device="meta"))
-
-
-def gathered_dtype(record: Any) -> torch.dtype:
-    dtype: torch.dtype = record.param_dtype or record._sharded_param_data.dtype
-    return dtype
 
 
 class CopiedTensor:
     """What the ranks know about the copy of one of FSDP's parameters."""
 
-    def __init__(self, record: Any, index: int) -> None:
-        self.record = record
+    def __init__(self, shard: Shard, index: int) -> None:
+        self.shard = shard
         self.index = index  # In its layer.
-        self.matrix = shard_matrix(record)
-        self.value_count = len(record._sharded_param_data)
-        self.dtype = gathered_dtype(record)
-        self.shard_dtype = record._sharded_param_data.dtype
-        self.is_trained = False  # It has required a gradient in an update.
+        self.matrix = shard.matrix
+        self.value_count = shard.value_count
+        self.dtype = shard.gathered_dtype
+        self.shard_dtype = shard.stored_dtype
         self.is_new = True  # No refresh has included it yet.
         self.is_exact = False  # Its last message had the values themselves.
 
@@ -49,6 +40,7 @@ class CopiedTensor:
         changes, edits, excess_zeros, lag_squares, squares = figures
         needs_exact = self.is_new or edits > 0
         self.is_new = False
+        self.shard.awaits_update &= not changes
         if not changes and (self.is_exact or not needs_exact):
             return None
         if not needs_exact and excess_zeros <= 0 and 0 < squares < math.inf:
@@ -71,7 +63,7 @@ def _grouped(tensors: Iterable[CopiedTensor], key: Callable[[CopiedTensor], Hash
     """Returns the tensors that have the same key and the same types."""
     groups = collections.defaultdict(list)
     for tensor in tensors:
-        groups[key(tensor), tensor.dtype, tensor.shard_dtype].append(tensor)
+        groups[key(tensor), tensor.dtype, tensor.shard_dtype, tensor.shard.is_packed].append(tensor)
     return list(groups.values())
 
 
@@ -82,10 +74,10 @@ def sections_of(widths: dict[CopiedTensor, int]) -> list[Section]:
 class CopiedLayer:
     """Holds a row for each machine, which is that machine's input to FSDP's all-gather, on the device or the host."""
 
-    def __init__(self, records: Sequence[Any], collectives: ShardCollectives, home: torch.device) -> None:
-        tensors = [CopiedTensor(record, index) for index, record in enumerate(records)]
-        groups = _grouped(tensors, lambda tensor: tensor.record.sharded_param.requires_grad)
-        self.watches = [ChangeWatch([tensor.record for tensor in group]) for group in groups]
+    def __init__(self, shards: Sequence[Shard], collectives: ShardCollectives, home: torch.device) -> None:
+        tensors = [CopiedTensor(shard, index) for index, shard in enumerate(shards)]
+        groups = _grouped(tensors, lambda tensor: tensor.shard.record.sharded_param.requires_grad)
+        self.watches = [ChangeWatch([tensor.shard for tensor in group]) for group in groups]
         self.tensors = [tensor for group in groups for tensor in group]  # In the order of the watches.
         self._collectives = collectives
         self._device = collectives.ranks.device
@@ -99,7 +91,7 @@ class CopiedLayer:
     def is_outdated(self) -> bool:
         """Says whether the program has changed the types of the layer."""
         return any(
-            (each.dtype, each.shard_dtype) != (gathered_dtype(each.record), each.record._sharded_param_data.dtype)
+            (each.dtype, each.shard_dtype) != (each.shard.gathered_dtype, each.shard.stored_dtype)
             for each in self.tensors
         )
 
@@ -113,7 +105,7 @@ class CopiedLayer:
         return list(torch.split(rows, self._widths, -1))
 
     def _shards(self, tensors: list[CopiedTensor]) -> Tensor:
-        return upload(torch.cat([tensor.record._sharded_param_data for tensor in tensors]), self._device)
+        return upload(torch.cat([tensor.shard.values() for tensor in tensors]), self._device)
 
     def _own_copies(self, tensors: list[CopiedTensor]) -> Tensor:
         return _joined(self._pieces(upload(self._rows[self._collectives.place.machine], self._device)), tensors)
@@ -121,7 +113,7 @@ class CopiedLayer:
     def norms(self) -> dict[CopiedTensor, tuple[Tensor, Tensor]]:
         """Returns the norms of the copy's error in this rank's shard, and of that shard, for each codable tensor."""
         found: dict[CopiedTensor, tuple[Tensor, Tensor]] = {}
-        codable = [tensor for tensor in self.tensors if tensor.matrix.is_coded and tensor.is_trained]
+        codable = [tensor for tensor in self.tensors if tensor.matrix.is_coded and tensor.shard.is_trained]
         for tensors in _grouped(codable, lambda _: None):
             shards = self._shards(tensors)
             sizes = [tensor.value_count for tensor in tensors]

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import collections
 import contextlib
 import math
 from collections.abc import Iterator
@@ -13,14 +14,19 @@ from torch import Tensor
 from ...memory import Grant, account_of
 from ...setting import COPY_VARIABLE, copy_place, refuse_plain_text, say
 from ...torch_private import is_in_backward
+from ...transport.ledger import Ledger, Part
+from ...transport.ranks import Ranks
 from .changes import CHUNK_BYTES
 from .collectives import ShardCollectives
 from .copied_layer import CopiedLayer
 from .layers import Layer
+from .shard import Shard, can_be_copied, is_plain
 from .weight_copy import WINDOW_BYTES, WeightCopy
 
 _HOST = torch.device("cpu")
-_CAREFUL_PASSES = 2  # These show whether a program edits weights inside its forward pass.
+_CAREFUL_PASSES = (
+    2  # With gradients, and as many without. These show whether a program edits weights inside its forward pass.
+)
 _SCRATCH_COLUMNS = 6  # While a message is applied, so many copies of a layer's column exist, and one in float32.
 _HASH_COPIES = 4  # Of the bytes that are hashed at once.
 
@@ -32,29 +38,34 @@ def _fits_host(collectives: ShardCollectives, size: int) -> bool:
 class Gathering:
     """Serves the all-gathers of one model. Only they communicate, since a pass without any may be one rank's own."""
 
-    def __init__(self, device: torch.device) -> None:
+    def __init__(self, ranks: Ranks, ledger: Ledger) -> None:
+        device = ranks.device
+        self.has_gathered = False  # Since the last review.
+        self._ranks = ranks
+        self._ledger = ledger
         self._grant = Grant(device, f"the copy of the weights (none with {COPY_VARIABLE}=host)")
         self._scratch = Grant(device, f"messages of weights (none with {COPY_VARIABLE}=off)", is_essential=True)
         self.layers: list[Layer] = []
         self.copy_bytes = 0  # On this rank.
-        self._used: dict[Layer, None] = {}  # In the order of their first all-gather.
+        self.used: dict[Layer, int] = {}  # The bytes of each one's all-gather, in the order of their first.
         self._collectives: ShardCollectives | None = None
         self._copy: WeightCopy | None = None
         self._home = _HOST
         self._is_in_forward = False
         self._is_fresh = False  # The present forward pass has refreshed all layers.
-        self._passes = 0  # That have done so.
+        self._passes = collections.Counter[bool]()  # Those that have done so, by whether they evaluated.
         self._is_evaluating = False
 
-    def before_forward(self, *_: object) -> None:
+    def before_forward(self) -> None:
         self._is_in_forward = True
         self._is_evaluating = not torch.is_grad_enabled()
         self._is_fresh = False
 
-    def after_forward(self, *_: object) -> None:
+    def after_forward(self) -> None:
         """Leaves no message under way, since the shards may change from here on."""
         self._is_in_forward = False
         if self._copy and self._is_fresh:
+            self._is_fresh = False
             with self._working():
                 self._copy.finish()
 
@@ -69,10 +80,10 @@ class Gathering:
         with torch.inference_mode(False), torch.no_grad(), no_autocast, self._collectives.on_own_stream():
             yield
 
-    def attach(self, collectives: ShardCollectives) -> None:
+    def attach(self, collectives: ShardCollectives, is_trained: bool) -> None:
         """Makes the copy at the first call, and later moves it off a GPU that fills up. Every rank must call this."""
         if self._collectives is None:
-            self._begin(collectives)
+            self._begin(collectives, is_trained)
         if self._home == _HOST or copy_place() != "auto" or self._grant.request(self.copy_bytes):
             return
         if not _fits_host(collectives, self.copy_bytes):
@@ -93,14 +104,24 @@ class Gathering:
         for layer in self.layers:
             layer.copied = None
 
-    def _begin(self, collectives: ShardCollectives) -> None:
+    def _choose_layers(self) -> list[Layer]:
+        """Returns those that can have a copy, and gives them their shards. Every rank must call this."""
+        layers = [layer for layer in self.layers if all(map(can_be_copied, layer.group.fsdp_params))]
+        if others := len(self.layers) - len(layers):
+            refuse_plain_text("some layers are quantized for each pass")
+            say(f"the weights of {others} layers travel as under FSDP: they are quantized for each pass")
+        records = [record for layer in layers for record in layer.group.fsdp_params]
+        found = self._ranks.gather([index for index, record in enumerate(records) if not is_plain(record)])
+        packed = {records[index] for indices in found for index in indices}
+        for layer in layers:
+            layer.shards = [Shard(record, record in packed) for record in layer.group.fsdp_params]
+        return layers
+
+    def _begin(self, collectives: ShardCollectives, is_trained: bool) -> None:
         ranks = collectives.ranks
         self._collectives = collectives
-        verdicts = zip(*ranks.gather([layer.is_plain for layer in self.layers]))
-        plain = [layer for layer, verdict in zip(self.layers, verdicts) if all(verdict)]
-        if others := len(self.layers) - len(plain):
-            refuse_plain_text("some layers are quantized, or padded in their columns")
-            say(f"the weights of {others} layers travel as under FSDP: they are quantized, or padded in their columns")
+        if not (plain := self._choose_layers()):
+            return
         size = collectives.place.machines * sum(layer.shard_bytes for layer in plain)
         megabytes = math.ceil(size / 1e6)
         home = self._find_home(collectives, size)
@@ -110,15 +131,17 @@ class Gathering:
             self._scratch.take(0)
             lack = f"rank {homes.index(None)} has no room for {megabytes:,} MB of the copy of the weights"
             refuse_plain_text("FSDP's weights have no copy")
-            return say(f"compressing only gradients: {f'{COPY_VARIABLE}=off' if 'off' in places else lack}")
+            effect = "compressing only gradients" if is_trained else "a model that does not train travels as under FSDP"
+            return say(f"{effect}: {f'{COPY_VARIABLE}=off' if 'off' in places else lack}")
         self._home = home
         self.copy_bytes = size
         where = "host memory" if home == _HOST else "GPU memory"
-        say(f"sending only changes of the weights, to a copy that takes {megabytes:,} MB of this rank's {where}")
+        whose = "" if is_trained else " of a model that does not train"
+        say(f"sending only changes of the weights{whose}, to a copy that takes {megabytes:,} MB of this rank's {where}")
         with self._working():
-            self._copy = WeightCopy(collectives)
+            self._copy = WeightCopy(collectives, self._ledger)
             for layer in plain:
-                layer.copied = CopiedLayer(layer.group.fsdp_params, collectives, home)
+                layer.copied = CopiedLayer(layer.shards, collectives, home)
 
     def _scratch_bytes(self, collectives: ShardCollectives, size: int) -> int:
         place = collectives.place
@@ -143,15 +166,25 @@ class Gathering:
 
     def gather(self, layer: Layer, output: Tensor, shard: Tensor) -> bool:
         """Fills the output from the copy, or returns False if FSDP must gather it."""
-        self._used[layer] = None
         # With a number as reshard_after_forward, the backward pass gathers pieces of the forward pass's weights.
-        if not (self._collectives and self._copy and layer.copied) or layer.group.is_sharded_post_forward:
+        if layer.group.is_sharded_post_forward:
+            return False
+        self.has_gathered = True
+        self.used[layer] = output.nbytes
+        if is_served := self._fill(layer, output, shard):
+            self._ledger.note_replaced(shard.nbytes * self._ranks.size)
+        else:
+            self._ledger.note_torch(Part.WEIGHTS, shard.nbytes * self._ranks.size)
+        return is_served
+
+    def _fill(self, layer: Layer, output: Tensor, shard: Tensor) -> bool:
+        if not (self._collectives and self._copy and layer.copied):
             return False
         if shard.nbytes != layer.shard_bytes or (shard.is_cuda and torch.cuda.is_current_stream_capturing()):
             return False
         with self._working():
             if layer.copied.is_outdated:
-                layer.copied = CopiedLayer(layer.group.fsdp_params, self._collectives, self._home)
+                layer.copied = CopiedLayer(layer.shards, self._collectives, self._home)
             self._refresh(self._copy, layer.copied)
             column = self._copy.column(layer.copied).view(output.dtype)
         with self._collectives.on_own_stream():
@@ -162,15 +195,15 @@ class Gathering:
         """Refreshes all layers at the start of a forward pass. Where that may not do, each is refreshed at its use."""
         had_found_stale = copy.has_found_stale
         if self._is_in_forward and not self._is_fresh:
-            copy.refresh([each.copied for each in self._used if each.copied and not each.copied.is_outdated])
+            copy.refresh([each.copied for each in self.used if each.copied and not each.copied.is_outdated])
             self._is_fresh = True
-            self._passes += 1
+            self._passes[self._is_evaluating] += 1
             if copy.has_found_stale and not had_found_stale:
                 say("an edit of weights inside the last forward pass did not affect that pass; further ones will")
             return
         is_due = copy.has_found_stale or layer.tensors[0].is_new
         if self._is_in_forward and not is_due:
             copy.check(layer)
-            is_due = self._is_evaluating or self._passes <= _CAREFUL_PASSES
+            is_due = self._passes[self._is_evaluating] <= _CAREFUL_PASSES
         if is_due or not (self._is_in_forward or is_in_backward()):
             copy.refresh([layer])

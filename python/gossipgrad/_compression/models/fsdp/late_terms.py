@@ -7,13 +7,17 @@ import collections
 import functools
 import sys
 from collections.abc import Callable, Sequence
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import torch
 from torch import Tensor
 
-from ...._base.wrapping import wrap
+from ...._base.dtensor import shard
+from ...._base.wrapping import Original, wrap
 from ...torch_private import is_in_backward
+
+if TYPE_CHECKING:
+    from .torch_types import FSDPParam
 
 WINDOW_BYTES = 1 << 28  # The oldest term is awaited while the pending ones hold more.
 
@@ -27,7 +31,7 @@ class _Division:
         if hasattr(module, "_get_gradient_divide_factors"):
             wrap(module, "_get_gradient_divide_factors", self._note)
 
-    def _note(self, original: Any, *args: Any, **kwargs: Any) -> Any:
+    def _note(self, original: Original, *args: Any, **kwargs: Any) -> Any:
         factors = original(*args, **kwargs)
         self.divisor = factors[1] or 1
         return factors
@@ -37,7 +41,7 @@ _division = functools.cache(_Division)
 
 
 class _Term(NamedTuple):
-    records: Sequence[Any]
+    records: Sequence[FSDPParam]
     result: Callable[[], Tensor]
     factor: float
     size: int
@@ -53,19 +57,24 @@ class LateTerms:
 
     def __init__(self) -> None:
         self.is_allowed = False
+        self.is_finalizing = False  # FSDP reduces outside a backward pass, and will tell when it is done.
         self._division = _division()
         self._terms = collections.deque[_Term]()
-        self._stream: Any = None  # FSDP writes the gradients on it.
+        self._stream: torch.cuda.Stream | None = None  # FSDP writes the gradients on it.
+
+    @property
+    def is_pending(self) -> bool:
+        return bool(self._terms)
 
     def add(
-        self, records: Sequence[Any], output: Tensor, result: Callable[[], Tensor], factor: float, size: int
+        self, records: Sequence[FSDPParam], output: Tensor, result: Callable[[], Tensor], factor: float, size: int
     ) -> None:
         """Adds `factor` times the result to the output of FSDP's collective, or later to what FSDP makes of that."""
         self._stream = torch.cuda.current_stream(output.device) if output.is_cuda else None
         while sum(term.size for term in self._terms) > WINDOW_BYTES:
             self._apply(self._terms.popleft())
         needs_it = is_read_early([each.sharded_param for each in records]) or records[0].offload_to_cpu
-        if self.is_allowed and self._division.divisor and is_in_backward() and not needs_it:
+        if self.is_allowed and self._division.divisor and (is_in_backward() or self.is_finalizing) and not needs_it:
             self._terms.append(_Term(records, result, factor / self._division.divisor, size))
         else:
             output.add_(result(), alpha=factor)
@@ -93,7 +102,7 @@ class LateTerms:
         for record in term.records:
             padded = record.padded_sharded_param_size
             if record.sharded_param.grad is not None:
-                gradient = record.sharded_param.grad._local_tensor
+                gradient = shard(record.sharded_param.grad)
                 values = as_type(gradient.dtype)
                 strides = [padded[dim + 1 :].numel() for dim in range(len(padded))]
                 gradients.append(gradient)

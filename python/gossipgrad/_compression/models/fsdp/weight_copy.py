@@ -15,6 +15,8 @@ import torch
 from torch import Tensor
 
 from ...._base.streams import upload
+from ...setting import DDP_BITS
+from ...transport.ledger import Ledger, Part
 from ...transport.pipeline import Pending
 from .changes import take_changes
 from .collectives import ShardCollectives
@@ -38,7 +40,8 @@ class _Message:
 class WeightCopy:
     """Keeps the copies of one model current. Every rank of the shard group must make the same calls."""
 
-    def __init__(self, collectives: ShardCollectives) -> None:
+    def __init__(self, collectives: ShardCollectives, ledger: Ledger) -> None:
+        self._ledger = ledger
         self._collectives = collectives
         self._queue = collections.deque[_Message]()
         self._refresh_bytes = 0
@@ -55,7 +58,7 @@ class WeightCopy:
         device = self._collectives.ranks.device
         figures = torch.zeros(1 + len(tensors), 5, dtype=torch.float32, device=device)
         counts = take_changes([watch for layer in layers for watch in layer.watches])
-        dense = [int((1 - _PRUNED_SHARE) * tensor.record.sharded_size.numel()) for tensor in tensors]
+        dense = [int((1 - _PRUNED_SHARE) * tensor.shard.record.sharded_size.numel()) for tensor in tensors]
         norms = {tensor: pair for layer in layers for tensor, pair in layer.norms().items()}
         zeros = (figures[0, 0],) * 2
         figures[1:, :2] = counts[:, :2]
@@ -74,10 +77,13 @@ class WeightCopy:
         self.has_found_stale |= any(next(figures))
         fewest = max(self._collectives.bits, MIN_BITS)
         for layer in layers:
+            part = Part.FIRST_COPY if layer.tensors[0].is_new else Part.EXACT_WEIGHTS
             if widths := {each: bits for each in layer.tensors if (bits := each.choose_bits(fewest, next(figures)))}:
                 sections = sections_of(widths)
                 size = self._collectives.place.machines * sum(map(layer.byte_count, sections))
                 self._queue.append(_Message(layer, sections, size))
+                exact_bytes = sum(layer.byte_count(each) for each in sections if each.bits == DDP_BITS)
+                self._ledger.note_exact(part, exact_bytes * self._collectives.ranks.size)
         self._refresh_bytes = sum(message.size for message in self._queue)
 
     def column(self, layer: CopiedLayer) -> Tensor:
