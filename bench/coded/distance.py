@@ -1,11 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Times a step of ggrun on long links against one machine's (docs/benchmarks/distance.md). It needs root.
-
-The model is a scale model: it has the buckets of a billion parameters, and its layers sleep as if a GPU computed.
-"""
+"""Times a step of ggrun on long links against one machine's (docs/benchmarks/distance.md). It needs root."""
 
 import argparse
-import dataclasses
 import functools
 import statistics
 import threading
@@ -16,14 +12,14 @@ from typing import Any, NamedTuple
 import torch
 import torch.distributed as dist
 import wan
-from torch import Tensor, nn
+from scale_model import LAYERS, WIDTH, Training, padded_model, under_ddp
+from torch import nn
 from torch.distributed.device_mesh import init_device_mesh
 from torch.distributed.fsdp import MixedPrecisionPolicy, fully_shard
 
-WIDTH = 256
 SLOW_MOTION = 2  # A step of one second, and every delay, last so many times as long, to spare the CPUs.
-STEPS = 14
-TIMED_STEPS = 5  # These are the last.
+STEPS = 20
+TIMED_STEPS = 7  # These are the last.
 OUTAGE_STEP = 6
 
 
@@ -32,7 +28,7 @@ class Row(NamedTuple):
     round_trip_ms: float = 60
     sites: tuple[int, ...] = (1, 1, 1, 1)
     loss_percent: float = 0
-    layers: int = 64
+    layers: int = LAYERS
     is_sharded: bool = False
     route: str = "auto"
     outage_seconds: float = 0
@@ -53,46 +49,9 @@ ROWS = {
 }
 
 
-class PaddedLayer(nn.Linear):
-    def __init__(self, seconds: float) -> None:
-        super().__init__(WIDTH, WIDTH, bias=False)
-        self._seconds = seconds
-
-    def forward(self, x: Tensor) -> Tensor:
-        time.sleep(self._seconds / 3)
-        output: Any = super().forward(x)
-        output.register_hook(lambda _: time.sleep(self._seconds * 2 / 3))
-        return x.add(output, alpha=0.1)
-
-
-def padded_model(layers: int, seconds: float) -> nn.Sequential:
-    torch.manual_seed(0)
-    blocks = [nn.Sequential(*(PaddedLayer(seconds / layers) for _ in range(4))) for _ in range(layers // 4)]
-    return nn.Sequential(*blocks)
-
-
-@dataclasses.dataclass
-class Training:
-    model: nn.Module
-
-    def __post_init__(self) -> None:
-        self._optimizer = torch.optim.AdamW(self.model.parameters(), 1e-4, fused=True)
-        self._data = torch.Generator().manual_seed(dist.get_rank())
-
-    def step(self) -> float:
-        """Returns its seconds."""
-        begin = time.monotonic()
-        self._optimizer.zero_grad()
-        self.model(torch.randn(4, WIDTH, generator=self._data)).square().mean().backward()
-        nn.utils.clip_grad_norm_(self.model.parameters(), 1)
-        self._optimizer.step()
-        return time.monotonic() - begin
-
-
 def _distributed(model: Any, is_sharded: bool) -> Any:
     if not is_sharded:
-        one_layer: Any = 4 * WIDTH**2 / 2**20
-        return nn.parallel.DistributedDataParallel(model, bucket_cap_mb=one_layer)
+        return under_ddp(model)
     mesh = init_device_mesh("cpu", (dist.get_world_size(),))
     for module in *model, model:
         fully_shard(module, mesh=mesh, mp_policy=MixedPrecisionPolicy(torch.bfloat16))
@@ -110,8 +69,9 @@ def _require_equal_weights(model: nn.Module) -> None:
 def measure(row: Row, network: Any) -> list[str]:
     lone = Training(padded_model(row.layers, SLOW_MOTION))
     alone = min(lone.step() for _ in range(2))
+    model = padded_model(row.layers, SLOW_MOTION)  # Its weights are equal on all ranks, as pretrained ones are.
     begin = time.monotonic()
-    training = Training(_distributed(lone.model, row.is_sharded))
+    training = Training(_distributed(model, row.is_sharded))
     seconds = []
     sent = 0
     for step in range(STEPS):

@@ -5,15 +5,15 @@ import argparse
 import json
 
 from matplotlib.figure import Figure
-from report import OURS, RECORD, cell, named_links, times_to_loss
+from report import OURS, RECORD, cell, times_to_loss
 
 CAPTION = """Time to DDP's loss on eight machines, in steps of one machine alone. Each link has its own scale.
-Composed from simulated step counts and step times on rate-limited links; local SGD's step is its best case."""
+Composed from simulated step counts and step times on emulated links; local SGD's step is its best case."""
 
 
 def draw() -> None:
     results = json.loads(RECORD.read_text())
-    links = named_links({"1": results["times"]["1"]})
+    links = results["times"]
     figure = Figure(figsize=(9, 3), layout="constrained")
     panels = figure.subplots(1, len(links), sharey=True, squeeze=False)[0]
     for axes, (title, link) in zip(panels, links.items(), strict=True):

@@ -15,7 +15,17 @@ import sys
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from recipe import ACCUMULATED, EXACT_STEPS, LOCAL_PERIODS, MACHINES, POWER_SGD_RANKS, ROOT, STEPS_FILE, TIMES_FILE
+from recipe import (
+    ACCUMULATED,
+    EXACT_STEPS,
+    LINKS,
+    LOCAL_PERIODS,
+    MACHINES,
+    POWER_SGD_RANKS,
+    ROOT,
+    STEPS_FILE,
+    TIMES_FILE,
+)
 
 sys.path.append(str(ROOT / "bench"))
 page = importlib.import_module("page")
@@ -62,20 +72,12 @@ def times_to_loss(steps: Steps, link: Link) -> dict[str, Time]:
         ours = time(f"coded {max(simulated, default=1)}", link[OURS] + GPU_CODEC_SHARE, link["ggrun's start"])
     return {
         OURS: ours,
-        "Local SGD, int8": min(map(local_sgd, LOCAL_PERIODS.values())),
+        "Local SGD, int8": min(map(local_sgd, LOCAL_PERIODS)),
         "PowerSGD": min(map(power_sgd, POWER_SGD_RANKS)),
         "One machine alone": time("alone", 1),
         f"{FP16}, {ACCUMULATED} times the batch": time("accumulated", link["fp16"] + ACCUMULATED - 1),
         FP16: time("DDP", link["fp16"]),
         "DDP": time("DDP", link["DDP"]),
-    }
-
-
-def named_links(times: dict[str, dict[str, Link]]) -> dict[str, Link]:
-    return {
-        f"{bits}-bit link" + ("" if passes == "1" else f", {passes} passes"): times[passes][bits]
-        for passes in sorted(times, key=int)
-        for bits in sorted(times[passes], key=int)
     }
 
 
@@ -105,23 +107,30 @@ def steps_table(steps: Steps) -> str:
 
 
 def links_table(links: dict[str, Link]) -> str:
-    rows = [
-        [name, *(format(link[name], ".0f" if name.startswith("ggrun's") else ".2f") for link in links.values())]
-        for name in next(iter(links.values()))
-    ]
+    def step(link: Link, name: str) -> str:
+        for unit in "buckets", "bits":
+            if count := link.get(f"{name}'s {unit}"):
+                return f"{link[name]:.2f} ({count:.0f} {unit if count > 1 else unit[:-1]})"
+        return format(link[name], ".0f" if name.endswith("start") else ".2f")
+
+    names = [name for name in next(iter(links.values())) if not name.endswith(("buckets", "bits"))]
+    rows = [[name, *(step(link, name) for link in links.values())] for name in names]
     return str(table(["Measured", *links], rows))
 
 
 def measured() -> dict[str, Any]:
-    for command, file in {"steps": STEPS_FILE, "links": TIMES_FILE}.items():
-        if not file.exists():
-            sys.exit(f"{file} is missing: run scripts/bench coded {command}")
+    """Keeps the recorded step counts, unless they have been simulated again."""
+    times = json.loads(TIMES_FILE.read_text()) if TIMES_FILE.exists() else {}
+    if missing := [name for name in LINKS if not {OURS, "DDP"} <= times.get(name, {}).keys()]:
+        sys.exit(f"{TIMES_FILE} lacks {', '.join(missing)}: run scripts/bench coded links")
     source = provenance.Source(Path(os.environ.get("GOSSIPGRAD_BIN", ROOT / "build/release/bin")), ROOT)
-    return {
-        "sources": [source.entry(f"scripts/bench coded {each}") for each in ("steps", "links", "report --record")],
-        "steps": json.loads(STEPS_FILE.read_text(), parse_constant=lambda _: None),
-        "times": json.loads(TIMES_FILE.read_text()),
-    }
+    results: dict[str, Any] = json.loads(RECORD.read_text())
+    if STEPS_FILE.exists():
+        results["sources"][0] = source.entry("scripts/bench coded steps")
+        results["steps"] = json.loads(STEPS_FILE.read_text(), parse_constant=lambda _: None)
+    results["sources"][1:] = [source.entry(f"scripts/bench coded {each}") for each in ("links", "report --record")]
+    results["times"] = {name: times[name] for name in LINKS}
+    return results
 
 
 def main() -> None:
@@ -130,7 +139,7 @@ def main() -> None:
     parser.add_argument("--tables-only", action="store_true", help="update the page from its JSON file")
     args = parser.parse_args()
     results = json.loads(RECORD.read_text()) if args.tables_only else measured()
-    links = named_links(results["times"])
+    links = results["times"]
     tables = {
         "time": f"{time_table(results['steps'], links)}\n\n{provenance.in_words(results['sources'])}",
         "steps": steps_table(results["steps"]),

@@ -126,7 +126,7 @@ def local_sgd(seed: int, period: int) -> Steps:
 METHODS: dict[str, Callable[[int], Steps]] = {
     **{f"coded {bits}": functools.partial(coded, bits=bits) for bits in (1, 2, 4, 8)},
     **{f"PowerSGD {rank}": functools.partial(power_sgd, rank=rank) for rank in POWER_SGD_RANKS},
-    **{f"local {period}": functools.partial(local_sgd, period=period) for period in LOCAL_PERIODS.values()},
+    **{f"local {period}": functools.partial(local_sgd, period=period) for period in LOCAL_PERIODS},
     "alone": functools.partial(exact, batch_factor=1 / MACHINES),
     "accumulated": functools.partial(exact, batch_factor=ACCUMULATED),
 }

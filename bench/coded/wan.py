@@ -2,6 +2,7 @@
 """Runs a function on each machine of an emulated network. It needs root."""
 
 import dataclasses
+import gc
 import importlib
 import multiprocessing
 import os
@@ -32,13 +33,18 @@ class Wan:
     mbit: float
     round_trip_ms: float
     loss_percent: float = 0
+    congestion_control: str = "cubic"
+
+    def shape(self, network: Any, mbit: float) -> None:
+        network.shape_all(mbit, _BURST_BYTES, queue_ms=max(100, round(2 * self.round_trip_ms)))
 
     def open(self) -> Any:
         net.check()
         hosts = 1 + sum(self.sites)
         options = {"loss_percent": self.loss_percent, "sites": self.sites}
         network = net.ShapedNetwork(hosts, self.round_trip_ms, BIN / "gg-bench-delay", **options)
-        network.shape_all(self.mbit, _BURST_BYTES, queue_ms=max(100, round(2 * self.round_trip_ms)))
+        self.shape(network, self.mbit)
+        network.set_congestion_control(self.congestion_control)
         return network
 
 
@@ -58,6 +64,7 @@ def _run_rank(network: Any, rank: int, function: Callable[[Any], Any], variables
 def run(wan: Wan, function: Callable[[Any], Any], **variables: str) -> Any:
     """Returns rank 0's result. The function gets the network, and runs as under ggrun if GOSSIPGRAD_DDP is given."""
     torch.set_num_threads(1)
+    gc.freeze()  # A collection in a forked rank would copy all of torch's pages.
     fork = multiprocessing.get_context("fork")
     result = fork.SimpleQueue()
     with wan.open() as network:
@@ -65,6 +72,7 @@ def run(wan: Wan, function: Callable[[Any], Any], **variables: str) -> Any:
         ranks = [fork.Process(target=_run_rank, args=each, daemon=True) for each in arguments]
         for process in ranks:
             process.start()
+        gc.unfreeze()
         while running := [process.sentinel for process in ranks if process.exitcode is None]:
             if any(process.exitcode for process in ranks) or not wait(running, _MAX_SECONDS):
                 break

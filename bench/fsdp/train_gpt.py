@@ -20,13 +20,29 @@ from torch.nn import functional
 from gossipgrad._ddp import hooks
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "coded"))
-padded = importlib.import_module("padded_steps")
 recipe = importlib.import_module("steps_needed")
 gpt = recipe.models.gpt
 
 PADDING_SECONDS = 2.0
+PARAMETERS = sum(each.numel() for each in gpt.GPT(width=recipe.WIDTH).parameters())
 EVALUATED_STEPS = range(270, 331, 15)
 SENT_BYTES = Path("/sys/class/net/eth0/statistics/tx_bytes")
+
+
+def padded_model(seconds: float) -> Any:
+    """Each layer sleeps in proportion to its weights, twice as long in the backward pass."""
+    torch.manual_seed(1)
+    model = gpt.GPT(width=recipe.WIDTH)
+
+    def pad(layer: Any, _: object, output: Any) -> None:
+        share = seconds * layer.weight.numel() / PARAMETERS
+        time.sleep(share / 3)
+        output.register_hook(lambda _: time.sleep(share * 2 / 3))
+
+    for layer in model.modules():
+        if isinstance(layer, nn.Linear):
+            layer.register_forward_hook(pad)
+    return model
 
 
 def compute_in_float32(layer: nn.Module) -> None:
@@ -94,14 +110,14 @@ def losses(seed: int) -> dict[str, float]:
 
 
 def chosen_bits() -> int | None:
-    training: Any = hooks._hooks._training
-    return training._tuner.bits if training and training._tuner else None
+    training = hooks.program.compression.training
+    return training.bits if training.has_begun else None
 
 
 def timings(count: int) -> dict[str, Any]:
     """Returns each step's seconds, its gradients' width, and what this machine has sent in it."""
-    steps = train(padded.padded_model(PADDING_SECONDS), 1)
-    found: dict[str, Any] = {"parameters": padded.PARAMETERS, "seconds": [], "bytes": [], "bits": []}
+    steps = train(padded_model(PADDING_SECONDS), 1)
+    found: dict[str, Any] = {"parameters": PARAMETERS, "seconds": [], "bytes": [], "bits": []}
     dist.barrier()
     for _ in range(count):
         begin = time.monotonic()
