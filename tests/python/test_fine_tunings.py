@@ -29,12 +29,12 @@ def libraries():
     return {"PYTHONPATH": f"{os.environ['PYTHONPATH']}:{installed.parent}", "HF_HUB_OFFLINE": "1", "TEST_PLAIN": "1"}
 
 
-@pytest.mark.parametrize(("method", "mbit"), [("qlora", 1), ("dpo", 4), ("grpo", 4)])
-def test_a_trainer_of_trl_sends_a_tenth_and_learns_as_much(tmp_path, libraries, method, mbit):
+@pytest.mark.parametrize("method", ["qlora", "dpo", "grpo"])
+def test_a_trainer_of_trl_sends_a_tenth_and_learns_as_much(tmp_path, libraries, method):
     names = [f"{method}:{seed}" for seed in SEEDS]
     options = {"script": SCRIPTS / "fine_tunings.py", "wrapper": [SCRIPTS / "accelerate_on_cpus.py"], **libraries}
     exact = on_two_machines(tmp_path, 0, *names, launcher=TORCHRUN, **options)
-    ours = on_two_machines(tmp_path, mbit, *names, **options)
+    ours = on_two_machines(tmp_path, 4, *names, **options)
     print(*exact.items(), *ours.items(), sep="\n")
     for name in names:
         assert "compressing gradients" in ours[name]["said"]

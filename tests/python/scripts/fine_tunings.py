@@ -32,11 +32,11 @@ def tokenizer():
 
 
 @functools.cache
-def base_model():
+def base_model(width=128):
     """Returns the directory of a model that is the same for every seed."""
-    directory = OUT.with_name("llama")
+    directory = OUT.with_name(f"llama-{width}")
     torch.manual_seed(0)
-    sizes = {"hidden_size": 128, "intermediate_size": 256, "num_hidden_layers": 2, "num_attention_heads": 4}
+    sizes = {"hidden_size": width, "intermediate_size": 2 * width, "num_hidden_layers": 2, "num_attention_heads": 4}
     transformers.LlamaForCausalLM(transformers.LlamaConfig(vocab_size=128, **sizes)).save_pretrained(directory)
     torch.distributed.barrier()
     return str(directory)
@@ -46,7 +46,8 @@ def qlora(common):
     quantization = transformers.BitsAndBytesConfig(
         load_in_4bit=True, bnb_4bit_quant_type="nf4", bnb_4bit_quant_storage=torch.float32
     )
-    model = transformers.AutoModelForCausalLM.from_pretrained(base_model(), quantization_config=quantization)
+    # Beside a narrower model in four bits, TRL's own collectives on its metrics would weigh.
+    model = transformers.AutoModelForCausalLM.from_pretrained(base_model(384), quantization_config=quantization)
     torch.manual_seed(common["seed"])
     arguments = trl.SFTConfig(learning_rate=1e-3, **common)
     adapter = peft.LoraConfig(r=16, task_type="CAUSAL_LM")

@@ -340,6 +340,23 @@ def steps_in_the_backward_pass():
     return run
 
 
+@case
+def runs_its_passes_inside_a_hook():
+    run = Run()
+    seen = []
+
+    def look():
+        seen.append(run.weight.grad.to_local().clone())
+
+    def look_at_the_end(_module, _inputs, output):
+        output.register_hook(lambda _: torch.autograd.Variable._execution_engine.queue_callback(look))
+
+    run.model[1].register_forward_hook(look_at_the_end)
+    run.train(lambda: [unchanged.backward_in_a_hook(run), run.optimizer.step()], 5)
+    assert seen[-1].equal(run.weight.grad.to_local())
+    return run
+
+
 def finalizes_by_hand():
     run = Run()
     run.model.set_manual_backward_finalization(True)

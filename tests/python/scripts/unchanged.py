@@ -274,6 +274,24 @@ def reentrant_checkpoints():
     return Run(Checkpointed(*network()), bucket_cap_mb=0.01).train()
 
 
+def backward_in_a_hook(run):
+    """Does what the cached losses of sentence-transformers do."""
+
+    @torch.enable_grad()
+    def hook(_):
+        run.backward()
+
+    leaf = torch.zeros((), requires_grad=True)
+    leaf.register_hook(hook)
+    leaf.backward()
+
+
+@case
+def runs_its_passes_inside_a_hook():
+    run = Run()
+    return run.train(lambda: [backward_in_a_hook(run), run.optimizer.step()], 10)
+
+
 @case
 def static_graph():
     return Run(static_graph=True).train()

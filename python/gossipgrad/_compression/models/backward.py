@@ -27,7 +27,7 @@ class BackwardPasses:
         self._on_end = on_end
         self._accumulating = weakref.WeakSet[Model]()
         self._collectives: dict[Model, int] = {}  # of each model's group, when this pass reached it
-        self._tasks: set[int] = set()
+        self._tasks: set[int] = set()  # The backward passes that have yet to end. One may run inside another.
         self._handles: list[RemovableHandle] = []
 
     def forget_failed(self) -> None:
@@ -62,20 +62,23 @@ class BackwardPasses:
         after_backward(lambda: self._ended(begin))
 
     def _ended(self, computed: Moment) -> None:
+        self._tasks.discard(backward_task())
+        # A reentrant checkpoint runs a backward pass inside a node, and the outer pass continues behind that node.
         outer = running_node()
-        for model in self._collectives if outer is None else ():
+        following = [node for node, _ in outer.next_functions if node] if outer else []
+        is_last = not (following or self._tasks)
+        for model in self._collectives if is_last else ():
             model.complete_gradients()
         if self._reduced():
             self._timer.add_wait(computed)
-        if outer is not None:  # a reentrant checkpoint has run a backward pass of its own
-            # Not on that node itself: earlier versions of torch ignore a hook that is added while it runs.
-            self._handles += [node.register_prehook(self._await_task) for node, _ in outer.next_functions if node]
+        # Not on that node itself: earlier versions of torch ignore a hook that is added while it runs.
+        self._handles += [node.register_prehook(self._await_task) for node in following]
+        if not is_last:
             return
         while self._handles:
             self._handles.pop().remove()
         reduced = [model for model in self._reduced() if not model.finalizes_later]
         self._collectives = {}
-        self._tasks = set()
         self._end(reduced)
 
     def finalize(self, model: Model) -> None:

@@ -55,6 +55,8 @@ class ShardedModel(Model):
 
     def _watch_passes(self, root: FSDPState) -> None:
         wrap(root, "_register_root_post_backward_final_callback", self._begin_backward)
+        for state in root._state_ctx.all_states:
+            wrap(state, "_root_post_backward_final_callback", self._end_backward)
         if hasattr(root, "wait_for_gradient_reduction"):
             wrap(root, "finalize_backward", self._finalize)
             wrap(root, "wait_for_gradient_reduction", self._end_reduction)
@@ -62,6 +64,11 @@ class ShardedModel(Model):
     def _begin_backward(self, original: Callable[[], None]) -> None:
         self._in_backward()
         original()
+
+    def _end_backward(self, original: Callable[[], None]) -> None:
+        """From here on, torch's gradients would be whole."""
+        original()
+        self.complete_gradients()
 
     def _finalize(self, original: Callable[..., None], **options: bool) -> None:
         self._late.is_finalizing = True
