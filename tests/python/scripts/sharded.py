@@ -278,6 +278,22 @@ def nf4_weights():
 
 
 @case
+def gathers_a_frozen_head_by_hand():
+    """As TRL's losses do."""
+    model = WithoutHead(*network()[:4], nn.Linear(101, 5))
+    head = fully_shard(model[4].requires_grad_(False), mesh=dist.DeviceMesh.from_group(dist.group.WORLD, DEVICE))
+    true = [whole(each) for each in head.parameters()]
+
+    def project(_model, _inputs, hidden):
+        gathered = [each.full_tensor() for each in head.parameters()]
+        assert all(map(torch.equal, gathered, true))
+        return nn.functional.linear(hidden, *gathered)[:, :4].clone()
+
+    model.register_forward_hook(project)
+    return Run(model).train(steps=5).assert_is_served()
+
+
+@case
 def a_teacher_travels_once_and_follows_an_edit():
     run = Run()
     teacher = Run(reshard_after_forward=True)

@@ -176,11 +176,6 @@ class Training:
         )
         return self._noise.growth(each for each in self._coded() if id(each.grad) in wanted)
 
-    def norm_of(self, gradients: list[Tensor]) -> Tensor | None:
-        """Returns their 2-norm, if a model can compute it sooner than torch."""
-        norms = (model.norm_of(gradients) for model in self._models if isinstance(model, FsdpModel))
-        return next((norm for norm in norms if norm is not None), None)
-
     def _coded(self) -> Iterable[Tensor]:
         """Returns the parameters whose last backward pass was coded. One under no_sync() is not."""
         return {id(each): each for model in self._models if model.has_coded for each in model.parameters}.values()

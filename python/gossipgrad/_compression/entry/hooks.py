@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import functools
+import sys
 import types
 import weakref
 from collections.abc import Callable
@@ -185,6 +186,19 @@ class Hooks:
     def _enter_fsdp(self, module: types.ModuleType) -> None:
         if hasattr(state := getattr(module, "FSDPState", None), "_root_pre_forward"):
             wrap(state, "_root_pre_forward", self._fsdp_pre_forward)
+            if tensor_kind := getattr(sys.modules.get("torch.distributed.tensor"), "DTensor", None):
+                wrap(tensor_kind, "full_tensor", self._full_tensor)
+
+    def _sharded_models(self) -> list[FsdpModel]:
+        if torch.compiler.is_compiling() or not self._is_active():
+            return []
+        return [model for model in self._models.values() if isinstance(model, FsdpModel)]
+
+    def _full_tensor(self, original: Original, tensor: Tensor, /, **options: object) -> Any:
+        for model in self._sharded_models():
+            if (whole := model.whole(tensor)) is not None:
+                return whole
+        return original(tensor, **options)
 
     def _fsdp_pre_forward(self, original: Original, state: FSDPState, /, *args: Any, **kwargs: Any) -> Any:
         """FSDP calls this before the all-gathers of any forward method. The first call sets the model up."""
@@ -222,9 +236,10 @@ class Hooks:
         *args: Any,
         **kwargs: Any,
     ) -> Any:
-        is_plain = not torch.compiler.is_compiling() and float(norm_type) == 2 and not error_if_nonfinite
-        if is_plain and isinstance(tensors, list) and (norm := self.training.norm_of(tensors)) is not None:
-            return norm
+        if float(norm_type) == 2 and not error_if_nonfinite and isinstance(tensors, list):
+            for model in self._sharded_models():
+                if (norm := model.norm_of(tensors)) is not None:
+                    return norm
         return original(tensors, norm_type, error_if_nonfinite, *args, **kwargs)
 
     def _norm_growth(self, gradients: list[Tensor]) -> float:

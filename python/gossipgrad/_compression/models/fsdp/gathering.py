@@ -19,7 +19,7 @@ from ...transport.ranks import Ranks
 from .changes import CHUNK_BYTES
 from .collectives import ShardCollectives
 from .copied_layer import CopiedLayer
-from .layers import Layer
+from .layers import Layer, shard_ranks
 from .shard import Shard, can_be_copied, is_plain
 from .weight_copy import WINDOW_BYTES, WeightCopy
 
@@ -178,18 +178,49 @@ class Gathering:
         return is_served
 
     def _fill(self, layer: Layer, output: Tensor, shard: Tensor) -> bool:
-        if not (self._collectives and self._copy and layer.copied):
+        if shard.nbytes != layer.shard_bytes or not self._has_copy(layer):
             return False
-        if shard.nbytes != layer.shard_bytes or (shard.is_cuda and torch.cuda.is_current_stream_capturing()):
-            return False
+        self._assemble(layer, 0, output)
+        return True
+
+    def whole(self, parameter: Tensor) -> Tensor | None:
+        """Serves full_tensor() of a frozen parameter inside a forward pass, as TRL calls it on a model's head."""
+        for layer in self.layers if self._is_in_forward else ():
+            for index, record in enumerate(layer.group.fsdp_params):
+                if record.sharded_param is parameter:
+                    return self._whole(layer, index, parameter)
+        return None
+
+    def _whole(self, layer: Layer, index: int, parameter: Tensor) -> Tensor | None:
+        size = parameter.numel() * parameter.itemsize
+        if not (self._has_copy(layer) and layer.shards[index].is_frozen_rows):
+            self._ledger.note_torch(Part.WEIGHTS, size)
+            return None
+        self._ledger.note_replaced(size)
+        self.used.setdefault(layer, size)
+        shard = layer.shards[index]
+        output = shard.values().new_empty(shard.value_count * len(shard_ranks(layer.group)))
+        self._assemble(layer, sum(each.gathered_bytes for each in layer.shards[:index]), output)
+        return output[: parameter.numel()].view(parameter.shape)
+
+    def _has_copy(self, layer: Layer) -> bool:
+        is_captured = self._ranks.device.type == "cuda" and torch.cuda.is_current_stream_capturing()
+        return layer.copied is not None and not is_captured
+
+    def _assemble(self, layer: Layer, first_byte: int, output: Tensor) -> None:
+        """Fills the output with each rank's input to the layer's all-gather, from that byte on."""
+        assert self._collectives and self._copy and layer.copied
+        place = self._collectives.place
+        size = output.nbytes // (place.machines * place.shares)
         with self._working():
             if layer.copied.is_outdated:
                 layer.copied = CopiedLayer(layer.shards, self._collectives, self._home)
             self._refresh(self._copy, layer.copied)
-            column = self._copy.column(layer.copied).view(output.dtype)
+            column = self._copy.column(layer.copied)
+            if size < layer.shard_bytes:
+                column = column.view(torch.uint8).narrow(1, first_byte, size).contiguous()
         with self._collectives.on_own_stream():
-            self._collectives.assemble(column, output)
-        return True
+            self._collectives.assemble(column.view(output.dtype), output)
 
     def _refresh(self, copy: WeightCopy, layer: CopiedLayer) -> None:
         """Refreshes all layers at the start of a forward pass. Where that may not do, each is refreshed at its use."""

@@ -187,6 +187,10 @@ class FsdpModel(ShardedModel):
             for shard in watch.shards:
                 shard.awaits_update &= id(shard.record.sharded_param) not in stepped
 
+    def whole(self, parameter: Tensor) -> Tensor | None:
+        """Returns the result of its full_tensor(), or None to leave that to torch."""
+        return gathering.whole(parameter) if (gathering := self._gathering()) else None
+
     def norm_of(self, gradients: list[Any]) -> Tensor | None:
         """Returns the 2-norm of gradients of its own, or None to leave that to torch. Every rank must call this.
 

@@ -63,5 +63,13 @@ class Shard:
         return torch.uint8 if self.is_packed else self.record.param_dtype or self.stored_dtype
 
     @property
+    def is_frozen_rows(self) -> bool:
+        """Says whether the ranks' shards, joined as they are gathered, are exactly the whole parameter."""
+        is_rows = [place.is_shard(0) for place in self.record._sharding_spec.placements] == [True]
+        is_frozen = not (self.is_trained or self.record.sharded_param.requires_grad)
+        is_unchanged = not (self.is_packed or self.record.offload_to_cpu) and self.stored_dtype == self.gathered_dtype
+        return is_rows and is_frozen and is_unchanged
+
+    @property
     def gathered_bytes(self) -> int:
         return self.value_count * self.gathered_dtype.itemsize
