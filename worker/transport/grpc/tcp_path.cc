@@ -25,6 +25,8 @@ constexpr int kMaxRetransmitPauseMs = 3000;
 constexpr uint64_t kMinStripeChunkBytes = 32 << 10;
 constexpr uint64_t kMaxStripeChunkBytes = 256 << 10;
 constexpr size_t kMaxKeptPaths = 1024;
+// Every ten seconds, BBR shrinks its window to this for a moment, to measure the round trip.
+constexpr uint32_t kBbrProbeSegments = 4;
 
 // Linux 4.18's tcp_info. glibc's ends earlier, and <linux/tcp.h> conflicts with glibc's headers.
 struct KernelTcpInfo {
@@ -181,6 +183,7 @@ bool TcpPath::Sample(absl::Time now, bool has_backlog, int connections) {
   uint64_t chunk_bytes = kMaxFrameChunkBytes;
   const bool stays_alone = connections == 1 && (has_bbr_ || !is_long());
   bool is_under_way = has_backlog;
+  bool is_probing = has_bbr_;  // The backlog of that moment says nothing about the path.
   for (auto& [cookie, known] : connections_) {
     const auto info = SocketOption<KernelTcpInfo>(known.fd, IPPROTO_TCP, TCP_INFO);
     if (CookieOf(known.fd) != cookie) continue;  // gRPC has closed it just now.
@@ -194,6 +197,7 @@ bool TcpPath::Sample(absl::Time now, bool has_backlog, int connections) {
     sample.receive_buffer_share += share_since(known.receive_buffer_us, info.rwnd_limited);
     sample.is_dry &= info.notsent_bytes == 0;
     is_under_way |= info.unacked > 0;
+    is_probing &= info.snd_cwnd <= kBbrProbeSegments;
     if (delivered == 0) continue;
     // A queue on the path delays all connections, and a late acknowledgement only one.
     sample.busy_round_trip = std::min(sample.busy_round_trip, absl::Microseconds(info.rtt));
@@ -201,7 +205,7 @@ bool TcpPath::Sample(absl::Time now, bool has_backlog, int connections) {
         chunk_bytes, LimitUnsent(known.fd, uint64_t{info.snd_mss} * info.snd_cwnd, stays_alone));
   }
   sample.round_trip = round_trip_;
-  const bool is_backlogged = has_backlog || !sample.is_dry;
+  const bool is_backlogged = (has_backlog || !sample.is_dry) && !is_probing;
   sample.is_backlogged = std::exchange(was_backlogged_, is_backlogged) && is_backlogged &&
                          sample.elapsed < 4 * sample_interval();
   meter_.Add(sample);
