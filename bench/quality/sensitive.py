@@ -11,6 +11,7 @@ import torch
 import torch.distributed as dist
 from models import gpt, text
 from torch import Tensor, nn
+from torch.distributed.device_mesh import init_device_mesh
 from torch.distributed.fsdp import MixedPrecisionPolicy, fully_shard
 
 SEEDS = (1, 2, 3)
@@ -21,7 +22,7 @@ REGRESSION_STEPS = 300
 def float16_gpt(seed: int) -> float:
     """Returns the validation loss of a GPT that FSDP2 trains in float16, with GradScaler."""
     model: Any = gpt.GPT(width=64)
-    mesh = dist.init_device_mesh("cpu", (dist.get_world_size(),))
+    mesh = init_device_mesh("cpu", (dist.get_world_size(),))
     for module in *model.blocks, model:
         fully_shard(module, mesh=mesh, mp_policy=MixedPrecisionPolicy(torch.float16))
     for layer in model.modules():
