@@ -31,9 +31,9 @@ ThreadCluster::ThreadCluster(const SimModel& model, const ExchangeSpec& spec, in
       view.members[rank].rdma = made.rdma;
     }
     view.members[rank].topology["host"] = "host-" + std::to_string(rank / 2);
-    // An id such as "east/0" names a site.
-    if (const size_t slash = worker_id.find('/'); slash != std::string::npos)
-      view.members[rank].topology["site"] = worker_id.substr(0, slash);
+    // An id such as "east:0" names a site.
+    if (const size_t colon = worker_id.find(':'); colon != std::string::npos)
+      view.members[rank].topology["site"] = worker_id.substr(0, colon);
   }
   for (Rank r = 0; r < size; ++r) {
     Member& m = members_[r];

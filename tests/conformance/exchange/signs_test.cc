@@ -22,7 +22,7 @@ std::vector<std::vector<float>> Train(const char* algorithm, uint64_t steps) {
   spec.algorithm = algorithm;
   spec.deadline_seconds = 60;
   spec.adaptive_deadline = false;
-  ThreadCluster cluster(model, spec, kWorkers, {{0, "east/0"}, {1, "east/1"}, {2, "west/0"}});
+  ThreadCluster cluster(model, spec, kWorkers, {{0, "east:0"}, {1, "east:1"}, {2, "west:0"}});
   cluster.Train(0, steps);
   std::vector<std::vector<float>> weights(kWorkers);
   cluster.Run([&](Rank r) {
