@@ -233,7 +233,7 @@ class ProbeSender {
   void DelayBodies() { bodies_from_ = next_ + kIdleMarkers; }
 
   Rank to() const { return to_; }
-  bool settled() const { return history_.settled() && answered_; }
+  bool settled() const { return !is_starting_ && history_.settled() && answered_; }
   const LinkEstimate& estimate() const { return history_.estimate(); }
 
  private:
@@ -251,6 +251,7 @@ class ProbeSender {
   // take so long that the queue would pass for latency. If it was a hiccup, the next body corrects it.
   static constexpr absl::Duration kCollapseTime = absl::Milliseconds(250);
   static constexpr double kCollapse = 10;
+  static constexpr double kSlowStartGain = 1.25;  // Of a body's rate over the estimate.
 
   void Start(bool needs_body, bool follow_up) {
     if (next_ >= acknowledged_ + kProbeWindow) return;
@@ -281,7 +282,7 @@ class ProbeSender {
                    [this, number, half](const absl::Status& status, uint64_t nanoseconds) {
                      if (!status.ok()) return;
                      OnReport(half, absl::Nanoseconds(std::max<uint64_t>(nanoseconds, 1)));
-                     OnAnswered(number, !history_.settled());
+                     OnAnswered(number, is_starting_ || !history_.settled());
                    });
   }
 
@@ -294,13 +295,20 @@ class ProbeSender {
     const bool collapsed = took > kCollapseTime && rate * kCollapse < expected;
     if (collapsed) history_.ForgetRates();
     if (valid) history_.AddRate(rate);
-    const double fitting = std::min(rate * absl::ToDoubleSeconds(2 * kBurst), 4 * bytes);
+    const absl::Duration round_trip = absl::Seconds(estimate().round_trip_seconds);
+    const bool is_rising = round_trip > 2 * kBurst && rate > kSlowStartGain * expected;
+    is_starting_ &= is_rising || !history_.settled();
+    // Only a body that outlasts a round trip makes TCP open its window.
+    const absl::Duration span = is_starting_ ? std::max(2 * kBurst, round_trip) : 2 * kBurst;
+    const double fitting = std::min(rate * absl::ToDoubleSeconds(span), 4 * bytes);
     half_ = std::clamp(static_cast<size_t>(fitting), kMinProbeHalf, kMaxProbeHalf);
 
     const double known = collapsed ? expected : estimate().bytes_per_second;
     const absl::Time now = port_.clock.Now();
+    // Opening the window is free, since the exchange would have to do that too.
+    const double charged = span > 2 * kBurst ? 0 : 2 * bytes;
     paid_until_ =
-        std::max(paid_until_, now) + absl::Seconds(2 * bytes / std::max(known, rate) / kLinkShare);
+        std::max(paid_until_, now) + absl::Seconds(charged / std::max(known, rate) / kLinkShare);
     const bool surprising = !valid || rate > known * kSurprise || rate < known / kSurprise;
     body_due_ = surprising ? paid_until_ - kCredit : std::max(paid_until_, now + kBodyInterval);
   }
@@ -320,6 +328,7 @@ class ProbeSender {
   uint64_t next_ = 0, bodies_from_ = 0;
   uint64_t acknowledged_ = 0;  // one above the highest number
   bool wanted_ = false;
+  bool is_starting_ = true;                   // TCP's slow start may still limit the bodies.
   bool answered_ = true, follow_up_ = false;  // of the last probe
   absl::Time started_at_ = absl::InfinitePast();
   absl::Time body_due_ = absl::InfinitePast();

@@ -121,6 +121,18 @@ TEST_F(LinkProbeTest, OnePollSufficesAndTheBurstDoesNotCount) {
   EXPECT_NEAR(at_end_.round_trip_seconds, 0.05, 0.001);
 }
 
+TEST_F(LinkProbeTest, OutlastsTheSlowStartOfALongLink) {
+  rate_ = 5 * kMbit;
+  round_trip_ = absl::Milliseconds(60);
+  fate_ = [this](int) {
+    const double window = rate_ * absl::ToDoubleSeconds(round_trip_);
+    if (static_cast<double>(last_bytes_) > window / 2) rate_ = std::min(1.5 * rate_, 200 * kMbit);
+    return SimFate::kArrives;
+  };
+  Train(absl::Seconds(2), absl::Seconds(2));
+  EXPECT_NEAR(at_end_.bytes_per_second, 200 * kMbit, 10 * kMbit);
+}
+
 TEST_F(LinkProbeTest, QueueingBehindTheExchangeIsNotLatency) {
   Train(absl::Seconds(5), absl::Milliseconds(60), kLenetBytes / 4);
   ExpectRate();
