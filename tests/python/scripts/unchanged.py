@@ -701,6 +701,8 @@ def run_cases(cases):
     for function in cases:
         name = function.__name__
         torch.manual_seed(0)
+        if setting := sys.modules.get("gossipgrad._compression.setting"):
+            setting._last_line.clear()  # A case stands for a program, so it may repeat the line of the case before.
         with contextlib.redirect_stderr(io.StringIO()) as said:
             run = function()
         figures = [None] * dist.get_world_size()
