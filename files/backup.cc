@@ -14,7 +14,7 @@
 #include "absl/time/clock.h"
 #include "core/status.h"
 #include "files/tree.h"
-#include "model/file.h"
+#include "platform/file.h"
 
 namespace gg {
 namespace {
@@ -34,14 +34,15 @@ absl::Status MakeEmptyDirectory(const fs::path& path) {
 std::optional<int64_t> FindBackupMark(const std::string& store) {
   const auto number = [&store](int64_t offset, int64_t length) {
     int64_t value = 0;
-    for (const char byte : model::ReadRange(store, offset, length, length).value_or(""))
+    for (const char byte : platform::ReadRange(store, offset, length, length).value_or(""))
       value = value << 8 | static_cast<uint8_t>(byte);
     return value;
   };
   // SQLite's header has the size of a page at byte 16, and the number of pages at byte 28.
   const int64_t end = number(16, 2) * number(28, 4);
   const int64_t length = std::ssize(kBackupMark);
-  if (model::ReadRange(store, end, length, length).value_or("") != kBackupMark) return std::nullopt;
+  if (platform::ReadRange(store, end, length, length).value_or("") != kBackupMark)
+    return std::nullopt;
   return end;
 }
 
@@ -64,9 +65,9 @@ absl::Status MergeInto(const fs::path& from, const fs::path& to, int depth) {
 
 // A coordinator that was started on the new disk first has made a CA of its own.
 absl::Status RestoreAuthority(const fs::path& from, const std::string& to) {
-  const absl::StatusOr<std::string> wanted = model::ReadFile(from / "ca.crt", 1 << 20);
+  const absl::StatusOr<std::string> wanted = platform::ReadFile(from / "ca.crt", 1 << 20);
   if (!wanted.ok()) return absl::OkStatus();
-  if (model::ReadFile(to + "/ca.crt", 1 << 20).value_or(*wanted) != *wanted)
+  if (platform::ReadFile(to + "/ca.crt", 1 << 20).value_or(*wanted) != *wanted)
     GG_RETURN_IF_ERROR(
         MergeInto(to, absl::StrCat(to, ".replaced-", absl::ToUnixSeconds(absl::Now())), 0));
   return MergeInto(from, to, 1);

@@ -11,7 +11,7 @@
 #include "absl/time/clock.h"
 #include "core/clock.h"
 #include "core/status.h"
-#include "model/file.h"
+#include "platform/file.h"
 #include "platform/file_lock.h"
 #include "platform/pause.h"
 
@@ -161,7 +161,7 @@ absl::Status FileClient::Download(const Artifact& artifact, const std::string& d
                                   const std::string& first_name) {
   const std::string staging =
       absl::StrCat(directory, "/.download-", DigestOf(artifact).substr(0, 16));
-  GG_RETURN_IF_ERROR(model::MakeFolder(directory));
+  GG_RETURN_IF_ERROR(platform::MakeFolder(directory));
   GG_ASSIGN_OR_RETURN(const auto lock, FileLock::Take(staging, absl::Seconds(1)));
   absl::Status status = Receive(artifact, staging);
   if (absl::IsUnavailable(status) || absl::IsCancelled(status)) return status;  // may resume

@@ -11,7 +11,7 @@
 #include "files/artifact.h"
 #include "files/tree.h"
 #include "gossipgrad/v1/log.pb.h"
-#include "model/file.h"
+#include "platform/file.h"
 
 namespace gg {
 
@@ -61,7 +61,8 @@ std::vector<uint32_t> JobLogs::Segments(const std::string& job_id) const {
 }
 
 std::string JobLogs::Read(const std::string& job_id, uint32_t segment) const {
-  return model::ReadFile(DirectoryOf(job_id) / std::to_string(segment), kSegmentBytes).value_or("");
+  return platform::ReadFile(DirectoryOf(job_id) / std::to_string(segment), kSegmentBytes)
+      .value_or("");
 }
 
 void JobLogs::Forget(const std::string& job_id) {

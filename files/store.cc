@@ -15,7 +15,7 @@
 #include "core/clock.h"
 #include "core/status.h"
 #include "files/tree.h"
-#include "model/file.h"
+#include "platform/file.h"
 #include "security/mac.h"
 
 namespace gg {
@@ -56,7 +56,7 @@ void Discard(const fs::path& path) {
 
 std::optional<Artifact> ArtifactIn(const fs::path& directory) {
   Artifact artifact;
-  const auto bytes = model::ReadFile(directory / kArtifactList, 1 << 20);
+  const auto bytes = platform::ReadFile(directory / kArtifactList, 1 << 20);
   if (bytes.ok() && artifact.ParseFromString(*bytes) && CheckArtifact(artifact).ok())
     return artifact;
   return std::nullopt;
@@ -86,11 +86,11 @@ absl::StatusOr<std::unique_ptr<FileStore>> FileStore::Open(FileStoreOptions opti
   if (mkdir(options.directory.c_str(), 0700) != 0 && errno != EEXIST)
     return FileError("create", options.directory);
   const std::string path = options.directory + "/secret";
-  absl::StatusOr<std::string> secret = model::ReadFile(path, kMacBytes);
+  absl::StatusOr<std::string> secret = platform::ReadFile(path, kMacBytes);
   if (!secret.ok() || secret->size() != kMacBytes) {
     GG_ASSIGN_OR_RETURN(secret, NewSecret());
-    GG_RETURN_IF_ERROR(
-        model::FillFile(path, 0600, [&](model::AppendToFile append) { return append(*secret); }));
+    GG_RETURN_IF_ERROR(platform::FillFile(
+        path, 0600, [&](platform::AppendToFile append) { return append(*secret); }));
   }
   return std::unique_ptr<FileStore>(new FileStore(std::move(options), *std::move(secret)));
 }
@@ -149,7 +149,7 @@ void FileStore::DropParts(const std::string& job_id, const CheckpointPart& arriv
 
 absl::Status FileStore::LinkInto(const fs::path& copy) {
   MutexLock lock(&mu_);
-  GG_RETURN_IF_ERROR(model::MakeFolder(copy));
+  GG_RETURN_IF_ERROR(platform::MakeFolder(copy));
   for (const char* name : {"secret", "archives", "jobs"}) {
     GG_ASSIGN_OR_RETURN(const FileTree tree, ListTree(root_, name, Links::kFollow));
     for (const auto& [path, stamp] : tree) {
@@ -235,19 +235,19 @@ absl::StatusOr<std::shared_ptr<FileStore::Upload>> FileStore::FindOrBegin(
     GG_RETURN_IF_ERROR(CheckRoom(missing));
   }
   if (!ArtifactIn(staging).has_value()) {
-    GG_RETURN_IF_ERROR(model::MakeFolder(staging));
-    GG_RETURN_IF_ERROR(model::WriteFile(staging / kArtifactList, artifact.SerializeAsString()));
+    GG_RETURN_IF_ERROR(platform::MakeFolder(staging));
+    GG_RETURN_IF_ERROR(platform::WriteFile(staging / kArtifactList, artifact.SerializeAsString()));
   }
   return uploads_[digest] = std::make_shared<Upload>(artifact, staging);
 }
 
 absl::Status FileStore::Commit(const Artifact& artifact, const fs::path& staging) {
   const fs::path path = PathOf(artifact);
-  GG_RETURN_IF_ERROR(model::SyncFolder(staging / "files"));
-  GG_RETURN_IF_ERROR(model::MakeFolder(path.parent_path()));
+  GG_RETURN_IF_ERROR(platform::SyncFolder(staging / "files"));
+  GG_RETURN_IF_ERROR(platform::MakeFolder(path.parent_path()));
   Discard(path);
   if (std::rename(staging.c_str(), path.c_str()) != 0) return FileError("write", path);
-  GG_RETURN_IF_ERROR(model::SyncFolder(path.parent_path()));
+  GG_RETURN_IF_ERROR(platform::SyncFolder(path.parent_path()));
   served_.insert(artifact.job_id());
 
   // A job that went back writes lower numbers, so the latest need not be the highest.

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 gg_library(model
-  SRCS op.cc graph.cc builder.cc class_names.cc file.cc fit.cc initial.cc loss.cc stored.cc
+  SRCS op.cc graph.cc builder.cc class_names.cc fit.cc initial.cc loss.cc stored.cc
   DEPS core
   ABSL status statusor strings span flat_hash_set cleanup)
 add_subdirectory(ops)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 gg_library(coordinator/daemon
   SRCS flags.cc state_directory.cc
-  DEPS core core/metrics platform platform/flags telemetry model security
+  DEPS core core/metrics platform platform/flags telemetry security
   PRIVATE_EXT cli11
   ABSL status statusor strings time)
 

@@ -5,7 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/clock.h"
 #include "core/status.h"
-#include "model/file.h"
+#include "platform/file.h"
 #include "security/authority.h"
 #include "security/join_token.h"
 
@@ -14,7 +14,7 @@ namespace gg {
 absl::StatusOr<std::string> PrepareStateDirectory(const std::string& directory) {
   const absl::Time now = RealClock().Now();
   const std::string ca = directory + "/certs";
-  GG_RETURN_IF_ERROR(model::MakeFolder(directory));
+  GG_RETURN_IF_ERROR(platform::MakeFolder(directory));
   if (absl::Status made = MakeAuthority(ca, now); !made.ok() && !absl::IsAlreadyExists(made))
     return made;
   if (ReadTlsFiles(TlsFiles::In(ca + "/coordinator"), {Role::kCoordinator}, now).ok()) return ca;
@@ -30,8 +30,8 @@ absl::Status WriteLoginCommand(const std::string& directory, const std::string& 
                       MakeJoinToken(directory + "/certs", address, Role::kAdmin, kLoginTokenLife,
                                     RealClock().Now()));
   const std::string command = absl::StrCat("ggctl login ", token, "\n");
-  return model::FillFile(directory + "/login", 0600,
-                         [&](model::AppendToFile append) { return append(command); });
+  return platform::FillFile(directory + "/login", 0600,
+                            [&](platform::AppendToFile append) { return append(command); });
 }
 
 }  // namespace gg

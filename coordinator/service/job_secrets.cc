@@ -8,7 +8,7 @@
 #include "absl/strings/str_split.h"
 #include "core/status.h"
 #include "files/tree.h"
-#include "model/file.h"
+#include "platform/file.h"
 
 namespace gg {
 
@@ -16,7 +16,7 @@ namespace gg {
 JobSecrets::JobSecrets(std::filesystem::path directory) : directory_(std::move(directory)) {
   for (const std::filesystem::path& file : ChildrenOf(directory_)) {
     SecretValues& values = by_job_[file.filename()];
-    const std::string text = model::ReadFile(file, 8 << 20).value_or("");
+    const std::string text = platform::ReadFile(file, 8 << 20).value_or("");
     for (const absl::string_view one : absl::StrSplit(text, '\0', absl::SkipEmpty())) {
       const std::pair<std::string, std::string> named =
           absl::StrSplit(one, absl::MaxSplits('=', 1));
@@ -30,9 +30,9 @@ absl::Status JobSecrets::Put(const std::string& job_id, SecretValues values) {
   const std::string text = absl::StrJoin(values, std::string(1, '\0'), absl::PairFormatter("="));
   by_job_[job_id] = std::move(values);
   if (directory_.empty()) return absl::OkStatus();
-  GG_RETURN_IF_ERROR(model::MakeFolder(directory_));
-  return model::FillFile(directory_ / job_id, 0600,
-                         [&](model::AppendToFile append) { return append(text); });
+  GG_RETURN_IF_ERROR(platform::MakeFolder(directory_));
+  return platform::FillFile(directory_ / job_id, 0600,
+                            [&](platform::AppendToFile append) { return append(text); });
 }
 
 SecretValues JobSecrets::Of(const std::string& job_id) const {

@@ -22,7 +22,7 @@ class JobSecrets {
   // Reads what an earlier process has left in `directory`. With "", they stay in memory.
   explicit JobSecrets(std::filesystem::path directory);
 
-  // They are on the disk when it returns. Errors are those of model/file.h.
+  // They are on the disk when it returns. Errors are those of platform/file.h.
   absl::Status Put(const std::string& job_id, SecretValues values);
   SecretValues Of(const std::string& job_id) const;
   void ForgetEnded(const ClusterState& state);

@@ -13,7 +13,7 @@
 #include "core/revocation.h"
 #include "core/status.h"
 #include "files/artifact.h"
-#include "model/file.h"
+#include "platform/file.h"
 #include "security/authority.h"
 #include "security/grpc/tls.h"
 #include "security/join_token.h"
@@ -29,7 +29,7 @@ absl::StatusOr<std::string> SubjectOfToken(const std::string& ca_directory,
                                            const std::string& name) {
   for (const std::string& joined : {name, JoinedName(Role::kWorker, name)}) {
     if (ca_directory.empty() || !IsPlainName(name)) break;
-    auto subject = model::ReadFile(absl::StrCat(ca_directory, kJoinedDirectory, joined), 1024);
+    auto subject = platform::ReadFile(absl::StrCat(ca_directory, kJoinedDirectory, joined), 1024);
     if (subject.ok() && subject->starts_with(kTokenSubject)) return subject;
   }
   if (!name.empty() && std::ranges::all_of(name, absl::ascii_isxdigit)) return kTokenSubject + name;
@@ -82,8 +82,8 @@ grpc::Status JoinServiceImpl::Join(grpc::ServerContext* context,
     if (options_.loop->IsRevoked(issued.own.Subject())) return RevokedError(issued.own.Subject());
     // This lets an admin revoke a machine that has left without a job. A full disk must not keep one out.
     const std::string record = options_.ca_directory + kJoinedDirectory;
-    if (model::MakeFolder(record).ok())
-      model::WriteFile(record + issued.own.name, token.Subject()).IgnoreError();
+    if (platform::MakeFolder(record).ok())
+      platform::WriteFile(record + issued.own.name, token.Subject()).IgnoreError();
     response->set_certificate(issued.certificate);
     response->set_key(issued.key);
     options_.log(false,
@@ -94,10 +94,10 @@ grpc::Status JoinServiceImpl::Join(grpc::ServerContext* context,
 
 std::string JoinServiceImpl::IssuedTo(const std::string& name) const {
   if (options_.ca_directory.empty() || !IsPlainName(name)) return "";
-  if (model::FileBytes(absl::StrCat(options_.ca_directory, "/", name, "/tls.crt")).ok())
+  if (platform::FileBytes(absl::StrCat(options_.ca_directory, "/", name, "/tls.crt")).ok())
     return name;
   for (const std::string& joined : {name, JoinedName(Role::kWorker, name)}) {
-    if (model::FileBytes(absl::StrCat(options_.ca_directory, kJoinedDirectory, joined)).ok())
+    if (platform::FileBytes(absl::StrCat(options_.ca_directory, kJoinedDirectory, joined)).ok())
       return joined;
   }
   return "";

@@ -10,7 +10,7 @@
 #include "files/checkpoint_parts.h"
 #include "ggctl/client/transfers.h"
 #include "ggctl/cluster/temp_folder.h"
-#include "model/file.h"
+#include "platform/file.h"
 
 namespace gg {
 
@@ -76,10 +76,10 @@ absl::Status PullProgramSave(Session& session, const JobClient& client, const v1
   const std::string place = std::filesystem::path(out) / save.name;
   if (std::error_code ignored; std::filesystem::exists(place, ignored))
     return absl::FailedPreconditionError(place + " exists: remove it, or choose another --out");
-  GG_RETURN_IF_ERROR(model::MakeFolder(out));
+  GG_RETURN_IF_ERROR(platform::MakeFolder(out));
   GG_ASSIGN_OR_RETURN(const auto downloads, TempFolder::Make(out));
   GG_ASSIGN_OR_RETURN(const auto archives, DownloadParts(files, save.parts, downloads->path()));
-  GG_RETURN_IF_ERROR(model::MakeFolder(place));
+  GG_RETURN_IF_ERROR(platform::MakeFolder(place));
   for (const std::filesystem::path& archive : archives)
     GG_RETURN_IF_ERROR(UnpackArchive(archive, place, ArchiveKind::kCopy));
   if (!save.warning.empty()) session.Warn(save.warning);

@@ -11,7 +11,7 @@
 #include "ggctl/output/out_file.h"
 #include "ggctl/output/output.h"
 #include "ggctl/output/tables.h"
-#include "model/file.h"
+#include "platform/file.h"
 
 namespace gg {
 namespace {
@@ -31,7 +31,7 @@ ExitCode CompareOutput::Probe(Session& session) {
   if (file_.empty()) return ExitCode::kOk;
   if (const absl::Status writable = CheckOutFile(file_); !writable.ok())
     return session.Fail(ExitCode::kUsage, absl::StrCat("--out: ", writable.message()));
-  had_content_ = model::FileBytes(file_).value_or(0) > 0;
+  had_content_ = platform::FileBytes(file_).value_or(0) > 0;
   return ExitCode::kOk;
 }
 

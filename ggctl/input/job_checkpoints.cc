@@ -17,12 +17,12 @@
 #include "ggctl/data/access.h"
 #include "ggctl/input/model_source.h"
 #include "ggctl/output/out_file.h"
-#include "model/file.h"
 #include "model/onnx/reader.h"
 #include "model/onnx/writer.h"
 #include "model/safetensors/safetensors.h"
 #include "model/safetensors/weights.h"
 #include "model/zoo/zoo.h"
+#include "platform/file.h"
 #include "worker/checkpoint/store.h"
 #include "worker/data/sample_decoder.h"
 
@@ -42,8 +42,8 @@ absl::StatusOr<std::string> WeightsOfReplica(const FoundCheckpoint& found, Rank 
     return absl::DataLossError(absl::StrCat(found.folder, ": has no weights"));
   }
   // The first one of a manifest; the optimizer's state comes behind.
-  return model::ReadFile((fs::path(found.folder) / manifest.files.front().name).string(),
-                         model::kMostSafetensorsFile);
+  return platform::ReadFile((fs::path(found.folder) / manifest.files.front().name).string(),
+                            model::kMostSafetensorsFile);
 }
 
 absl::Status CopyFiles(const FoundCheckpoint& found, const FoundCheckpoint& copy) {

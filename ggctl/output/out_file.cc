@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "core/status.h"
-#include "model/file.h"
+#include "platform/file.h"
 
 namespace gg {
 namespace {
@@ -35,24 +35,24 @@ absl::Status OfThisMachine(const absl::Status& status) {
 }
 
 absl::Status MakeOutFolder(const std::string& path) {
-  return OfThisMachine(model::MakeFolder(path));
+  return OfThisMachine(platform::MakeFolder(path));
 }
 
 absl::Status CheckOutFile(const std::string& path) {
   GG_RETURN_IF_ERROR(CheckOutPath(path));
-  return OfThisMachine(model::CheckWritable(path, 1));
+  return OfThisMachine(platform::CheckWritable(path, 1));
 }
 
 absl::Status WriteOutFile(const std::string& path, absl::string_view content) {
   GG_RETURN_IF_ERROR(CheckOutPath(path));
-  return OfThisMachine(model::WriteFile(path, content));
+  return OfThisMachine(platform::WriteFile(path, content));
 }
 
 absl::Status FillPrivateOutFile(const std::string& path,
-                                absl::FunctionRef<absl::Status(model::AppendToFile)> fill) {
+                                absl::FunctionRef<absl::Status(platform::AppendToFile)> fill) {
   GG_RETURN_IF_ERROR(CheckOutPath(path));
   absl::Status filled;
-  const absl::Status written = model::FillFile(path, 0600, [&](model::AppendToFile append) {
+  const absl::Status written = platform::FillFile(path, 0600, [&](platform::AppendToFile append) {
     filled = fill([&](absl::string_view part) { return OfThisMachine(append(part)); });
     return filled;
   });

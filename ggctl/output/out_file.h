@@ -13,7 +13,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
-#include "model/file.h"
+#include "platform/file.h"
 
 namespace gg {
 
@@ -30,7 +30,7 @@ absl::Status WriteOutFile(const std::string& path, absl::string_view content);
 
 // One that only its owner may read, of what `fill` appends. The errors of `fill` are returned as they are.
 absl::Status FillPrivateOutFile(const std::string& path,
-                                absl::FunctionRef<absl::Status(model::AppendToFile)> fill);
+                                absl::FunctionRef<absl::Status(platform::AppendToFile)> fill);
 
 }  // namespace gg
 

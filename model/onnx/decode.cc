@@ -13,8 +13,8 @@
 #include "absl/strings/str_cat.h"
 #include "core/half.h"
 #include "core/status.h"
-#include "model/file.h"
 #include "model/onnx/protobuf_silencer.h"
+#include "platform/file.h"
 
 namespace gg::model::onnx {
 namespace {
@@ -251,7 +251,8 @@ absl::StatusOr<std::string> ExternalBytes(const pb::Tensor& tensor,
     return RefuseFile("its values are in the file ", range.location,
                       ", which cannot be read from here: export again with external_data=False");
   }
-  return ReadRangeInFolder(*folder, range.location, range.offset, range.bytes, range.bytes);
+  return platform::ReadRangeInFolder(*folder, range.location, range.offset, range.bytes,
+                                     range.bytes);
 }
 
 absl::Status CheckType(int type) {

@@ -13,7 +13,6 @@
 #include "absl/strings/str_cat.h"
 #include "core/memory_limit.h"
 #include "core/status.h"
-#include "model/file.h"
 #include "model/loss.h"
 #include "model/onnx/assembly.h"
 #include "model/onnx/call.h"
@@ -29,6 +28,7 @@
 #include "model/onnx/source_model.h"
 #include "model/ops/elementwise.h"
 #include "model/ops/reductions.h"
+#include "platform/file.h"
 
 namespace gg::model {
 namespace onnx {
@@ -475,8 +475,9 @@ absl::Status CheckLoadsBack(const OnnxModel& model, absl::string_view output) {
 }
 
 absl::StatusOr<OnnxModel> ReadOnnxFile(const std::string& path, OnnxOptions options) {
-  GG_ASSIGN_OR_RETURN(const std::string bytes,
-                      onnx::WithinMemory([&] { return ReadFile(path, onnx::kMostFileBytes); }));
+  GG_ASSIGN_OR_RETURN(const std::string bytes, onnx::WithinMemory([&] {
+                        return platform::ReadFile(path, onnx::kMostFileBytes);
+                      }));
   const std::filesystem::path where(path);
   if (options.name == OnnxOptions().name) options.name = where.stem().string();
   if (!options.folder.has_value()) options.folder = where.parent_path().string();

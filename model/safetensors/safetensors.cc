@@ -11,8 +11,8 @@
 #include "absl/strings/str_cat.h"
 #include "core/half.h"
 #include "core/status.h"
-#include "model/file.h"
 #include "model/safetensors/header.h"
+#include "platform/file.h"
 
 namespace gg::model {
 namespace {
@@ -125,13 +125,14 @@ absl::StatusOr<SafetensorsHeader> ReadSafetensorsHeader(absl::string_view file) 
 }
 
 absl::StatusOr<SafetensorsHeader> ReadSafetensorsHeaderOf(const std::string& path) {
-  GG_ASSIGN_OR_RETURN(const int64_t bytes, FileBytes(path));
+  GG_ASSIGN_OR_RETURN(const int64_t bytes, platform::FileBytes(path));
   constexpr auto kFirst = static_cast<int64_t>(kLengthBytes);
-  GG_ASSIGN_OR_RETURN(const std::string first, ReadRange(path, 0, std::min(bytes, kFirst), kFirst));
+  GG_ASSIGN_OR_RETURN(const std::string first,
+                      platform::ReadRange(path, 0, std::min(bytes, kFirst), kFirst));
   const auto length = HeaderLength(first, bytes);
   if (!length.ok()) return Annotate(length.status(), path);
   GG_ASSIGN_OR_RETURN(const std::string json,
-                      ReadRange(path, kFirst, *length, kMostSafetensorsHeader));
+                      platform::ReadRange(path, kFirst, *length, kMostSafetensorsHeader));
   auto header = CheckedHeader(json, bytes);
   if (!header.ok()) return Annotate(header.status(), path);
   return header;

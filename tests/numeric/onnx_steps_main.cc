@@ -17,9 +17,9 @@
 #include "absl/strings/str_split.h"
 #include "core/status.h"
 #include "kernels/device.h"
-#include "model/file.h"
 #include "model/onnx/reader.h"
 #include "model/safetensors/weights.h"
+#include "platform/file.h"
 #include "worker/nn/plan/planned_network.h"
 #include "worker/optim/optimizer.h"
 
@@ -56,12 +56,12 @@ InputShape InputOf(const model::Shape& shape) {
 absl::Status Store(Network& network, const std::string& path) {
   GG_ASSIGN_OR_RETURN(const model::Graph trained, network.Snapshot());
   GG_ASSIGN_OR_RETURN(const std::string weights, model::StoreWeights(trained, {}));
-  return model::WriteFile(path, weights);
+  return platform::WriteFile(path, weights);
 }
 
 absl::Status Run(const Request& request) {
   GG_ASSIGN_OR_RETURN(const std::vector<int32_t> labels, Labels(request.labels));
-  GG_ASSIGN_OR_RETURN(const std::string bytes, model::ReadFile(request.images, kMostImageBytes));
+  GG_ASSIGN_OR_RETURN(const std::string bytes, platform::ReadFile(request.images, kMostImageBytes));
   std::vector<float> images(bytes.size() / sizeof(float));
   std::memcpy(images.data(), bytes.data(), images.size() * sizeof(float));
   GG_ASSIGN_OR_RETURN(model::OnnxModel read, model::ReadOnnxFile(request.model, {}));

@@ -10,8 +10,8 @@
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "kernels/host_view.h"
-#include "model/file.h"
 #include "model/safetensors/safetensors.h"
+#include "platform/file.h"
 
 namespace gg {
 namespace {
@@ -93,7 +93,8 @@ absl::StatusOr<std::string> RestoreOuterState(const std::string& path, bool want
     return std::string(
         "the checkpoint's outer optimizer state is dropped: spec.exchange.outer_optimizer is none");
   }
-  GG_ASSIGN_OR_RETURN(const std::string file, model::ReadFile(path, model::kMostSafetensorsFile));
+  GG_ASSIGN_OR_RETURN(const std::string file,
+                      platform::ReadFile(path, model::kMostSafetensorsFile));
   GG_RETURN_IF_ERROR(Annotate(LoadOuterFile(file, device, stream, arena), path));
   return std::string();
 }

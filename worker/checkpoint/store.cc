@@ -16,7 +16,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "core/status.h"
-#include "model/file.h"
+#include "platform/file.h"
 
 namespace gg {
 namespace {
@@ -48,14 +48,14 @@ class Checksum {
 };
 
 absl::Status WriteChecksummed(const std::string& folder, absl::string_view suffix,
-                              absl::FunctionRef<absl::Status(model::AppendToFile)> fill,
+                              absl::FunctionRef<absl::Status(platform::AppendToFile)> fill,
                               CheckpointManifest& manifest) {
   CheckpointFile file{.name = FileOf(manifest.replica, suffix)};
   Checksum checksum;
   // Only now: another worker that has failed to write its part removes the folder while it is empty.
-  GG_RETURN_IF_ERROR(model::MakeFolder(folder));
+  GG_RETURN_IF_ERROR(platform::MakeFolder(folder));
   GG_RETURN_IF_ERROR(
-      model::FillFile(PathOf(folder, file.name), 0666, [&](model::AppendToFile append) {
+      platform::FillFile(PathOf(folder, file.name), 0666, [&](platform::AppendToFile append) {
         return fill([&](absl::string_view part) {
           checksum.Add(part);
           file.bytes += part.size();
@@ -69,7 +69,7 @@ absl::Status WriteChecksummed(const std::string& folder, absl::string_view suffi
 
 absl::Status CheckFile(const std::string& folder, const CheckpointFile& file) {
   const std::string path = PathOf(folder, file.name);
-  GG_ASSIGN_OR_RETURN(const int64_t bytes, model::FileBytes(path));
+  GG_ASSIGN_OR_RETURN(const int64_t bytes, platform::FileBytes(path));
   if (static_cast<uint64_t>(bytes) != file.bytes) {
     return absl::DataLossError(
         absl::StrCat(path, ": has ", bytes, " bytes, ", file.bytes, " were written"));
@@ -77,7 +77,7 @@ absl::Status CheckFile(const std::string& folder, const CheckpointFile& file) {
   Checksum checksum;
   for (int64_t at = 0; at < bytes; at += kPiece) {
     const int64_t length = std::min(kPiece, bytes - at);
-    GG_ASSIGN_OR_RETURN(const std::string piece, model::ReadRange(path, at, length, kPiece));
+    GG_ASSIGN_OR_RETURN(const std::string piece, platform::ReadRange(path, at, length, kPiece));
     checksum.Add(piece);
   }
   if (checksum.value() == file.checksum) return absl::OkStatus();
@@ -89,20 +89,20 @@ absl::StatusOr<uint64_t> WriteParts(const std::string& run_folder, const std::st
                                     const ReplicaSnapshot& snapshot, CheckpointManifest& manifest) {
   const Rank replica = manifest.replica;
   for (const auto& spilled : snapshot.spilled) {
-    const auto fill = [&](model::AppendToFile append) { return spilled.second->Read(append); };
+    const auto fill = [&](platform::AppendToFile append) { return spilled.second->Read(append); };
     GG_RETURN_IF_ERROR(WriteChecksummed(folder, spilled.first, fill, manifest));
   }
   const auto put = [&](absl::string_view suffix, absl::Span<const absl::string_view> parts) {
-    const auto fill = [&](model::AppendToFile append) -> absl::Status {
+    const auto fill = [&](platform::AppendToFile append) -> absl::Status {
       for (const absl::string_view part : parts) GG_RETURN_IF_ERROR(append(part));
       return absl::OkStatus();
     };
     return WriteChecksummed(folder, suffix, fill, manifest);
   };
   GG_RETURN_IF_ERROR(snapshot.write(put));
-  GG_RETURN_IF_ERROR(model::SyncFolder(run_folder));
+  GG_RETURN_IF_ERROR(platform::SyncFolder(run_folder));
   const std::string text = WriteManifest(manifest);
-  GG_RETURN_IF_ERROR(model::WriteFile(PathOf(folder, FileOf(replica, kManifestEnd)), text));
+  GG_RETURN_IF_ERROR(platform::WriteFile(PathOf(folder, FileOf(replica, kManifestEnd)), text));
   uint64_t bytes = text.size();
   for (const CheckpointFile& file : manifest.files) bytes += file.bytes;
   return bytes;
@@ -110,7 +110,7 @@ absl::StatusOr<uint64_t> WriteParts(const std::string& run_folder, const std::st
 
 absl::StatusOr<CheckpointManifest> ManifestOf(const StoredCheckpoint& checkpoint, Rank replica) {
   const std::string path = PathOf(checkpoint.folder, FileOf(replica, kManifestEnd));
-  GG_ASSIGN_OR_RETURN(const std::string text, model::ReadFile(path, kMostManifest));
+  GG_ASSIGN_OR_RETURN(const std::string text, platform::ReadFile(path, kMostManifest));
   absl::StatusOr<CheckpointManifest> manifest = ReadManifest(text);
   if (!manifest.ok()) return Annotate(manifest.status(), path);
   return manifest;

@@ -15,7 +15,7 @@
 #include "core/status.h"
 #include "files/archive.h"
 #include "files/tree.h"
-#include "model/file.h"
+#include "platform/file.h"
 #include "platform/file_lock.h"
 #include "platform/pause.h"
 #include "worker/checkpoint/store.h"
@@ -46,7 +46,7 @@ absl::Status InstallArchive(const FileClientOptions& options, const std::string&
     return absl::PermissionDeniedError("this worker has no writable --job-files or --cache-dir");
   const fs::path directory = fs::path(job_directories) / options.access.job_id();
   const fs::path mark = directory / kInstalledMark;
-  GG_RETURN_IF_ERROR(model::MakeFolder(mark.parent_path()));
+  GG_RETURN_IF_ERROR(platform::MakeFolder(mark.parent_path()));
   // Another worker of this machine may be at it. The job's start timeout ends the wait.
   GG_ASSIGN_OR_RETURN(const auto lock, FileLock::Await(mark, options.may_continue));
   std::error_code ignored;
@@ -62,7 +62,7 @@ absl::Status InstallArchive(const FileClientOptions& options, const std::string&
   const absl::Status unpacked = UnpackArchive(mark.parent_path() / "archive", directory);
   fs::remove(mark.parent_path() / "archive", ignored);
   GG_RETURN_IF_ERROR(unpacked);
-  GG_RETURN_IF_ERROR(model::WriteFile(mark, options.coordinator));
+  GG_RETURN_IF_ERROR(platform::WriteFile(mark, options.coordinator));
   PauseFor(kFileClockTick);  // Whatever the job writes is then newer than the mark.
   return absl::OkStatus();
 }
@@ -71,8 +71,8 @@ absl::Status InstallArchive(const FileClientOptions& options, const std::string&
 absl::Status MarkJobStart(const std::string& job_directory) {
   const fs::path mark = fs::path(job_directory) / kInstalledMark;
   if (std::error_code ignored; fs::exists(mark, ignored)) return absl::OkStatus();
-  GG_RETURN_IF_ERROR(model::MakeFolder(mark.parent_path()));
-  return model::FillFile(mark, 0600, [](model::AppendToFile) { return absl::OkStatus(); });
+  GG_RETURN_IF_ERROR(platform::MakeFolder(mark.parent_path()));
+  return platform::FillFile(mark, 0600, [](platform::AppendToFile) { return absl::OkStatus(); });
 }
 
 bool IsWrittenByJob(const std::string& path, const std::string& job_directory) {
@@ -99,7 +99,8 @@ void CollectJobDirectories(const FileClientOptions& options, const std::string& 
     const bool is_old =
         absl::FromChrono(fs::file_time_type::clock::now() - begun) >= kKeepJobDirectory;
     // A worker of another cluster may use the same directory.
-    if (!is_old && !(lacks_room && model::ReadFile(mark, 1024).value_or("") == options.coordinator))
+    if (!is_old &&
+        !(lacks_room && platform::ReadFile(mark, 1024).value_or("") == options.coordinator))
       continue;
     const absl::StatusOr<bool> is_deleted = client.HasForgotten(directory.filename());
     if (!is_deleted.ok()) return;

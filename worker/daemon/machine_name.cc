@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "core/worker_id.h"
-#include "model/file.h"
+#include "platform/file.h"
 #include "platform/host.h"
 #include "security/grpc/join.h"
 
@@ -19,12 +19,12 @@ absl::StatusOr<MachineName> ClaimMachineName(const JoinToken& token) {
   const std::string file =
       absl::StrCat(cluster, "/name-of-", HostName());  // Hosts may share a home.
   GG_ASSIGN_OR_RETURN(const auto lock, FileLock::Take(file, absl::Seconds(30)));
-  std::string name = model::ReadFile(file, 1024).value_or("");
+  std::string name = platform::ReadFile(file, 1024).value_or("");
   absl::StripAsciiWhitespace(&name);
   if (!CheckWorkerId(name).ok()) {
     name = absl::StrCat(HostName().substr(0, kMaxHostBytes), "-",
                         absl::Hex(static_cast<uint32_t>(UniqueBits()), absl::kZeroPad8));
-    GG_RETURN_IF_ERROR(model::WriteFile(file, name + "\n"));
+    GG_RETURN_IF_ERROR(platform::WriteFile(file, name + "\n"));
   }
   // A certificate that has only the host's name stays in use.
   const std::string holder = HasJoinedAs(token, HostName()) ? HostName() : name;

@@ -15,7 +15,7 @@
 #include "core/status.h"
 #include "files/archive.h"
 #include "files/tree.h"
-#include "model/file.h"
+#include "platform/file.h"
 #include "platform/file_lock.h"
 #include "worker/daemon/downloads.h"
 
@@ -56,7 +56,7 @@ absl::StatusOr<ArtifactReader> OpenOutput(const Delivery& delivery, Artifact& ar
   artifact.set_is_directory(fs::is_directory(output, ignored));
   if (!artifact.is_directory()) {
     // A large ONNX model has its weights beside it.
-    const bool has_data = model::FileBytes(output + ".data").ok();
+    const bool has_data = platform::FileBytes(output + ".data").ok();
     return ArtifactReader::Open(has_data ? std::vector{output, output + ".data"}
                                          : std::vector{output});
   }
@@ -75,17 +75,17 @@ absl::StatusOr<ArtifactReader> PackOutput(const Delivery& delivery, const FileTr
   std::error_code ignored;
   const fs::path copy =
       fs::path(delivery.job_directory) / ".gossipgrad/output" / fs::path(output).filename();
-  GG_RETURN_IF_ERROR(model::MakeFolder(copy.parent_path()));
+  GG_RETURN_IF_ERROR(platform::MakeFolder(copy.parent_path()));
   GG_ASSIGN_OR_RETURN(const auto lock, FileLock::Await(copy, may_continue));
   const absl::Cleanup remove = [&] { fs::remove(copy, ignored); };
-  GG_RETURN_IF_ERROR(model::CheckWritable(copy, static_cast<int64_t>(BytesOf(tree))));
+  GG_RETURN_IF_ERROR(platform::CheckWritable(copy, static_cast<int64_t>(BytesOf(tree))));
   GG_RETURN_IF_ERROR(PackArchive(output, PathsOf(tree), copy, ArchiveKind::kOutput, may_continue));
   return ArtifactReader::Open({copy});
 }
 
 absl::Status RememberDelivery(const Delivery& delivery, const std::string& coordinator) {
-  return model::FillFile(
-      delivery.job_directory + kUndeliveredMark, 0600, [&](model::AppendToFile append) {
+  return platform::FillFile(
+      delivery.job_directory + kUndeliveredMark, 0600, [&](platform::AppendToFile append) {
         return append(absl::StrCat(coordinator, "\n",
                                    absl::BytesToHexString(delivery.access.token()), "\n",
                                    delivery.output));
@@ -102,7 +102,7 @@ std::vector<Delivery> PendingDeliveries(const std::string& job_directories,
   std::vector<Delivery> pending;
   for (const fs::path& directory : ChildrenOf(job_directories)) {
     const std::string text =
-        model::ReadFile(directory.string() + kUndeliveredMark, 1 << 16).value_or("");
+        platform::ReadFile(directory.string() + kUndeliveredMark, 1 << 16).value_or("");
     const std::vector<std::string> lines = absl::StrSplit(text, absl::MaxSplits('\n', 2));
     if (lines.size() != 3 || lines[0] != coordinator) continue;
     Delivery& delivery = pending.emplace_back(Delivery{{}, lines[2], directory});

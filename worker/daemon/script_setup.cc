@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/log_text.h"
 #include "core/status.h"
-#include "model/file.h"
+#include "platform/file.h"
 #include "platform/file_lock.h"
 #include "platform/host.h"
 #include "platform/pause.h"
@@ -54,12 +54,12 @@ absl::Status RunSetup(ScriptLaunch launch, const std::string& job_directory,
                       const std::function<absl::Status()>& may_continue) {
   if (launch.spec.setup.empty()) return absl::OkStatus();
   if (job_directory.empty()) return RunSetupCommand(std::move(launch), may_continue);
-  GG_RETURN_IF_ERROR(model::MakeFolder(job_directory + "/.gossipgrad"));
+  GG_RETURN_IF_ERROR(platform::MakeFolder(job_directory + "/.gossipgrad"));
   const std::string mark = SetupMarkIn(job_directory);
   GG_ASSIGN_OR_RETURN(const auto lock, FileLock::Await(mark, may_continue));
-  if (model::ReadFile(mark, 1024).value_or("") == StartOfInit()) return absl::OkStatus();
+  if (platform::ReadFile(mark, 1024).value_or("") == StartOfInit()) return absl::OkStatus();
   GG_RETURN_IF_ERROR(RunSetupCommand(std::move(launch), may_continue));
-  GG_RETURN_IF_ERROR(model::WriteFile(mark, StartOfInit()));
+  GG_RETURN_IF_ERROR(platform::WriteFile(mark, StartOfInit()));
   PauseFor(absl::Milliseconds(10));  // Whatever the script writes is then newer than the mark.
   return absl::OkStatus();
 }

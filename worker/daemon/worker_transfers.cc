@@ -12,7 +12,7 @@
 #include "core/spec/script_rules.h"
 #include "core/status.h"
 #include "core/utf8.h"
-#include "model/file.h"
+#include "platform/file.h"
 #include "proto/codec/job_spec_codec.h"
 #include "worker/daemon/downloads.h"
 #include "worker/job/job_files.h"
@@ -76,7 +76,7 @@ absl::Status WorkerTransfers::Begin(const gossipgrad::v1::Assign& assign, const 
       GG_RETURN_IF_ERROR(MarkJobStart(assignment().job_directory));
     const std::filesystem::path directory = std::filesystem::path(spec.model.output).parent_path();
     GG_RETURN_IF_ERROR(CheckJobFiles(spec, options_.job_files, options_.data_urls));
-    return directory.empty() ? absl::OkStatus() : model::MakeFolder(directory);
+    return directory.empty() ? absl::OkStatus() : platform::MakeFolder(directory);
   }
   const std::string& root = options_.job_directories;
   const FileClientOptions client = ClientFor(assignment().access, may_continue);
@@ -87,7 +87,7 @@ absl::Status WorkerTransfers::Begin(const gossipgrad::v1::Assign& assign, const 
                      {{"job", assign.job_id()}, {"directory", spec.script.directory}});
   // A directory for outputs is usually among the ignored ones.
   if (!spec.model.output.starts_with(root)) return absl::OkStatus();
-  return model::MakeFolder(std::filesystem::path(spec.model.output).parent_path());
+  return platform::MakeFolder(std::filesystem::path(spec.model.output).parent_path());
 }
 
 absl::Status WorkerTransfers::Upload(const gossipgrad::v1::FileAccess& access, Artifact artifact,

@@ -11,7 +11,7 @@
 #include "core/status.h"
 #include "files/archive.h"
 #include "files/checkpoint_parts.h"
-#include "model/file.h"
+#include "platform/file.h"
 #include "platform/file_lock.h"
 
 namespace gg {
@@ -48,9 +48,9 @@ absl::StatusOr<ProgramFiles::Restored> ProgramFiles::Restore() const {
   const fs::path first = options_.scratch / "first-checkpoints";
   const fs::path replaced = options_.scratch / "replaced-checkpoints";
   const fs::path fetched = options_.scratch / "fetched-checkpoints";
-  GG_RETURN_IF_ERROR(model::MakeFolder(options_.scratch));
+  GG_RETURN_IF_ERROR(platform::MakeFolder(options_.scratch));
   GG_ASSIGN_OR_RETURN(const auto lock, FileLock::Await(first, options_.client.may_continue));
-  GG_RETURN_IF_ERROR(model::MakeFolder(parent));
+  GG_RETURN_IF_ERROR(platform::MakeFolder(parent));
   std::error_code ignored;
   if (FileSystemOf(fs::is_directory(options_.path, ignored) ? options_.path : parent) !=
       FileSystemOf(options_.scratch)) {
@@ -61,7 +61,7 @@ absl::StatusOr<ProgramFiles::Restored> ProgramFiles::Restore() const {
   }
   if (!fs::exists(first, ignored)) {
     GG_ASSIGN_OR_RETURN(const FileTree tree, List());
-    GG_RETURN_IF_ERROR(model::FillFile(first, 0600, [&](model::AppendToFile append) {
+    GG_RETURN_IF_ERROR(platform::FillFile(first, 0600, [&](platform::AppendToFile append) {
       return StreamArchive(parent, PathsOf(tree), ArchiveKind::kCopy, append);
     }));
   }
@@ -110,9 +110,9 @@ absl::StatusOr<ArtifactReader> ProgramFiles::Pack(int rank, const FileTree& tree
   const fs::path copy = options_.scratch / absl::StrCat("part-", rank);
   std::error_code ignored;
   const absl::Cleanup remove = [&] { fs::remove_all(copy, ignored); };
-  GG_RETURN_IF_ERROR(model::MakeFolder(copy));
+  GG_RETURN_IF_ERROR(platform::MakeFolder(copy));
   // The program's next save must not find the disk full.
-  GG_RETURN_IF_ERROR(model::CheckWritable(
+  GG_RETURN_IF_ERROR(platform::CheckWritable(
       copy / kKeptFiles, static_cast<int64_t>(BytesOf(kept) + 2 * BytesOf(written))));
   const auto pack = [&](const FileTree& files, const char* name) {
     return PackArchive(options_.path.parent_path(), PathsOf(files), copy / name, ArchiveKind::kCopy,

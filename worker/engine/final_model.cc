@@ -10,9 +10,9 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
-#include "model/file.h"
 #include "model/onnx/writer.h"
 #include "model/safetensors/weights.h"
+#include "platform/file.h"
 
 namespace gg {
 namespace {
@@ -64,13 +64,13 @@ absl::Status CheckOutput(const model::Graph& untrained, const std::string& path)
   // Weights always have a form.
   if (IsOnnx(path)) GG_RETURN_IF_ERROR(Content(untrained, path).status());
   // A full disk is found now, not after the training.
-  return Annotate(model::CheckWritable(path, WeightBytes(untrained)), kField);
+  return Annotate(platform::CheckWritable(path, WeightBytes(untrained)), kField);
 }
 
 absl::Status WriteFinalModel(const model::Graph& trained, const std::string& path) {
   GG_ASSIGN_OR_RETURN(const model::ModelFiles files, Content(trained, path));
   for (const model::FileToWrite& file : files) {
-    GG_RETURN_IF_ERROR(Annotate(model::WriteFile(file.path, file.content), kField));
+    GG_RETURN_IF_ERROR(Annotate(platform::WriteFile(file.path, file.content), kField));
   }
   return absl::OkStatus();
 }

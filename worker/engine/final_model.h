@@ -19,7 +19,7 @@ namespace gg {
 absl::Status CheckOutput(const model::Graph& untrained, const std::string& path);
 
 // Both take a graph with values everywhere (Network::Snapshot). There is the old file or the new one, never half of it. Errors are those
-// of model/file.h and of the form.
+// of platform/file.h and of the form.
 absl::Status WriteFinalModel(const model::Graph& trained, const std::string& path);
 
 }  // namespace gg

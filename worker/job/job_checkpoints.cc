@@ -12,7 +12,7 @@
 #include "absl/strings/str_join.h"
 #include "core/checkpoint_left_out.h"
 #include "core/status.h"
-#include "model/file.h"
+#include "platform/file.h"
 #include "worker/checkpoint/outer_state.h"
 #include "worker/job/job_files.h"
 
@@ -95,8 +95,8 @@ std::vector<StoredCheckpoint> JobCheckpoints::Found() const {
 
 absl::Status JobCheckpoints::CheckFolder() const {
   const std::string folder = RunFolder();
-  GG_RETURN_IF_ERROR(model::MakeFolder(folder));
-  return model::CheckWritable((fs::path(folder) / "probe").string(), 1);
+  GG_RETURN_IF_ERROR(platform::MakeFolder(folder));
+  return platform::CheckWritable((fs::path(folder) / "probe").string(), 1);
 }
 
 bool JobCheckpoints::IsOfThisRun(const StoredCheckpoint& checkpoint) const {

@@ -8,7 +8,7 @@ gg_library(worker/script
        replica/bucketed_allreduce.cc replica/coded_buckets.cc replica/script_codec.cc replica/script_replica.cc replica/script_signs.cc replica/shared_arena.cc
        collectives/early_stop.cc collectives/meetings.cc collectives/progress_gossip.cc collectives/script_collectives.cc collectives/state_feed.cc
        samples/sample_ledger.cc samples/shard_reader.cc
-  DEPS core core/spec core/metrics kernels model worker/arena worker/samples worker/transport worker/collective
+  DEPS core platform core/spec core/metrics kernels model worker/arena worker/samples worker/transport worker/collective
        worker/exchange worker/elastic worker/train
   ABSL status statusor strings span time function_ref
   PRIVATE_EXT json)

@@ -17,7 +17,7 @@
 #include "core/spec/exchange/plan.h"
 #include "core/spec/limits.h"
 #include "core/status.h"
-#include "model/file.h"
+#include "platform/file.h"
 #include "worker/arena/lazy_device.h"
 #include "worker/elastic/all_gather.h"
 #include "worker/samples/deal.h"
@@ -284,8 +284,8 @@ class ScriptWorkload final : public Workload {
   absl::Status CheckOutput() override {
     const size_t floats = arena_->parameter_count() + declared_.buffer_floats;
     return Annotate(
-        model::CheckWritable(options_.spec.model.output,
-                             static_cast<int64_t>(floats * (declared_.has_16_bits ? 2 : 4))),
+        platform::CheckWritable(options_.spec.model.output,
+                                static_cast<int64_t>(floats * (declared_.has_16_bits ? 2 : 4))),
         "spec.model.output");
   }
 
@@ -304,7 +304,7 @@ class ScriptWorkload final : public Workload {
 
   // The checkpoints' volume is sized for the state; a container's temporary directory may not be.
   std::vector<std::string> SpillDirectories() const {
-    if (!options_.cache_dir.empty()) model::MakeFolder(options_.cache_dir).IgnoreError();
+    if (!options_.cache_dir.empty()) platform::MakeFolder(options_.cache_dir).IgnoreError();
     std::error_code none;
     return {options_.spec.checkpoint.folder, options_.cache_dir,
             std::filesystem::temp_directory_path(none)};

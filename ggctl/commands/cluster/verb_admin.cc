@@ -24,7 +24,7 @@ absl::Status FetchSnapshot(Session& session, JobClient& client, const std::strin
   GG_RETURN_IF_ERROR(
       client.ServerInfo().status());  // says sooner than a stream that nobody is there
   ++answers;
-  return FillPrivateOutFile(out, [&](model::AppendToFile append) {
+  return FillPrivateOutFile(out, [&](platform::AppendToFile append) {
     absl::Status written;
     const auto take = [&](const std::string& bytes) {
       ++answers;

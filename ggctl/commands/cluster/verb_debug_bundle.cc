@@ -28,8 +28,8 @@
 #include "ggctl/output/format.h"
 #include "ggctl/output/out_file.h"
 #include "ggctl/output/views/job_workers.h"
-#include "model/file.h"
 #include "platform/aside.h"
+#include "platform/file.h"
 #include "platform/read_file.h"
 
 namespace gg {
@@ -149,7 +149,7 @@ absl::StatusOr<std::string> Pack(Signals* signals, const std::string& parent,
     stopped = true;
     kill(tar, SIGKILL);
   }
-  if (!end->signalled && end->code == 0) return model::ReadFile(archive, kMostArchiveBytes);
+  if (!end->signalled && end->code == 0) return platform::ReadFile(archive, kMostArchiveBytes);
   if (stopped) return Interrupted();
   return absl::UnknownError(absl::StrCat("cannot write ", archive, ": tar ", end->ToString(), ": ",
                                          ReadSmallFile(log, kMostFactBytes).value_or("")));

@@ -27,8 +27,8 @@
 #include "ggctl/output/out_file.h"
 #include "ggctl/output/shell_word.h"
 #include "ggctl/output/views/ddp_job.h"
-#include "model/file.h"
 #include "model/onnx/reader.h"
+#include "platform/file.h"
 #include "proto/codec/job_spec_codec.h"
 
 namespace gg {

@@ -12,11 +12,11 @@
 #include "ggctl/input/model_source.h"
 #include "ggctl/input/option_checks.h"
 #include "ggctl/output/format.h"
-#include "model/file.h"
 #include "model/initial.h"
 #include "model/onnx/writer.h"
 #include "model/safetensors/safetensors.h"
 #include "model/safetensors/weights.h"
+#include "platform/file.h"
 
 namespace gg {
 namespace {
@@ -28,7 +28,8 @@ struct ModelExportOptions {
 };
 
 absl::Status TakeWeights(const std::string& path, model::Graph* graph) {
-  GG_ASSIGN_OR_RETURN(const std::string file, model::ReadFile(path, model::kMostSafetensorsFile));
+  GG_ASSIGN_OR_RETURN(const std::string file,
+                      platform::ReadFile(path, model::kMostSafetensorsFile));
   return Annotate(model::AssignWeights(file, graph), path);
 }
 

@@ -14,11 +14,11 @@
 
 #include "ggctl/cli.h"
 #include "model/builder.h"
-#include "model/file.h"
 #include "model/initial.h"
 #include "model/onnx/writer.h"
 #include "model/ops/convolution.h"
 #include "model/zoo/zoo.h"
+#include "platform/file.h"
 #include "tests/support/ggctl_result.h"
 #include "tests/unit/ggctl/golden.h"
 
@@ -109,7 +109,7 @@ TEST(ModelInspect, ClassesAreTheValuesOfASample) {
   model::Graph graph = std::move(builder).Build().value();
   ASSERT_TRUE(model::GiveInitialValues(1, &graph).ok());
   const std::string path = ::testing::TempDir() + "/ggctl-spatial.onnx";
-  ASSERT_TRUE(model::WriteFile(path, model::WriteOnnx(graph).value()).ok());
+  ASSERT_TRUE(platform::WriteFile(path, model::WriteOnnx(graph).value()).ok());
   EXPECT_EQ(Json({"inspect", path})["classes"], 7);
 }
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 gg_test(model_test
-  SRCS builder_test.cc file_test.cc fit_test.cc graph_test.cc initial_test.cc op_mistakes_test.cc ops_test.cc window_test.cc zoo_test.cc
+  SRCS builder_test.cc fit_test.cc graph_test.cc initial_test.cc op_mistakes_test.cc ops_test.cc window_test.cc zoo_test.cc
   DEPS core model model/ops model/zoo
   ABSL status statusor strings
   LABELS unit TURNS)

@@ -13,10 +13,10 @@
 #include "absl/strings/str_split.h"
 #include "core/fixed_parameters.h"
 #include "core/status.h"
-#include "model/file.h"
 #include "model/ops/tensors.h"
 #include "model/safetensors/safetensors.h"
 #include "model/safetensors/weights.h"
+#include "platform/file.h"
 
 namespace gg {
 namespace {
@@ -45,7 +45,7 @@ std::vector<model::TensorToStore> OptimizerTensors(const ReplicaCopy& copy) {
 }
 
 absl::StatusOr<std::string> ReadWhole(const std::string& path) {
-  return model::ReadFile(path, model::kMostSafetensorsFile);
+  return platform::ReadFile(path, model::kMostSafetensorsFile);
 }
 
 // Release 0.1.0 trained and stored some tensors that are constants now, under other names. So a

@@ -11,7 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/descriptor.h"
 #include "core/status.h"
-#include "model/file.h"
+#include "platform/file.h"
 
 namespace gg {
 
@@ -70,8 +70,8 @@ absl::Status ScriptReplica::KeepOutput(bool is_writer) {
 
 absl::Status ScriptReplica::WriteOutput(const std::string& path) {
   const auto write = [this](const std::string& to) {
-    return model::FillFile(to, 0666,
-                           [this](model::AppendToFile append) { return output_->Read(append); });
+    return platform::FillFile(
+        to, 0666, [this](platform::AppendToFile append) { return output_->Read(append); });
   };
   if (output_->bytes().size() >= whole_bytes_) return write(path);
   if (struct stat file = {}; stat(path.c_str(), &file) == 0 &&

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "gmock/gmock.h"
-#include "model/file.h"
 #include "model/onnx/reader.h"
+#include "platform/file.h"
 #include "tests/unit/model/onnx/mistake.h"
 
 namespace gg::model::onnx {
@@ -241,8 +241,10 @@ TEST(OnnxFiles, AShapeThatIsGivenFillsOpenDimensionsAndMustAgree) {
 TEST(OnnxFiles, ExternalFilesStayInTheFolderOfTheModel) {
   const std::string folder = testing::TempDir() + "/onnx-external", model = folder + "/m.onnx";
   ASSERT_EQ(std::system(("mkdir -p " + folder + "/below").c_str()), 0);
-  ASSERT_TRUE(WriteFile(testing::TempDir() + "/outside.bin", "12345678").ok());
-  ASSERT_TRUE(WriteFile(folder + "/below/inside.bin", std::string("\0\0\0\0\0\0\x80\x3f", 8)).ok());
+  ASSERT_TRUE(platform::WriteFile(testing::TempDir() + "/outside.bin", "12345678").ok());
+  ASSERT_TRUE(
+      platform::WriteFile(folder + "/below/inside.bin", std::string("\0\0\0\0\0\0\x80\x3f", 8))
+          .ok());
   (void)std::remove((folder + "/link.bin").c_str());
   ASSERT_EQ(symlink("../outside.bin", (folder + "/link.bin").c_str()), 0);
   const auto read = [&](const char* location, const char* offset) {
@@ -255,7 +257,7 @@ TEST(OnnxFiles, ExternalFilesStayInTheFolderOfTheModel) {
       entry->set_value(value);
     }
     maker.Node("Mul", {"x", "w"}, {"y"});
-    EXPECT_TRUE(WriteFile(model, maker.Bytes()).ok());
+    EXPECT_TRUE(platform::WriteFile(model, maker.Bytes()).ok());
     return ReadOnnxFile(model, {});
   };
   const auto inside = read("below/inside.bin", "4");

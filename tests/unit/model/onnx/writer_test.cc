@@ -13,10 +13,10 @@
 
 #include "gmock/gmock.h"
 #include "model/builder.h"
-#include "model/file.h"
 #include "model/initial.h"
 #include "model/onnx/reader.h"
 #include "model/zoo/zoo.h"
+#include "platform/file.h"
 #include "tests/unit/model/onnx/model_maker.h"
 #include "tests/unit/model/ops_fixture.h"
 
@@ -273,7 +273,8 @@ TEST(Writer, WeightsOfAModelTooLargeForOneFileLieBesideIt) {
   ASSERT_EQ(two.size(), 2u);
   EXPECT_EQ(two[0].path, path + ".data");
   EXPECT_LT(two[1].content.size(), 4096u);
-  for (const FileToWrite& file : two) ASSERT_TRUE(WriteFile(file.path, file.content).ok());
+  for (const FileToWrite& file : two)
+    ASSERT_TRUE(platform::WriteFile(file.path, file.content).ok());
   const auto again = ReadOnnxFile(path, {.name = "net"});
   for (const FileToWrite& file : two) std::remove(file.path.c_str());
   ASSERT_TRUE(again.ok()) << again.status();

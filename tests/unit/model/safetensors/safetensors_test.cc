@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
-#include "model/file.h"
+#include "platform/file.h"
 
 namespace gg::model {
 namespace {
@@ -25,7 +25,7 @@ std::string File(const std::string& header, size_t data_bytes) {
 }
 
 TEST(Safetensors, WhatTheLibraryWroteIsRead) {
-  const auto file = ReadFile(GG_TESTDATA "/library.safetensors", 1 << 20);
+  const auto file = platform::ReadFile(GG_TESTDATA "/library.safetensors", 1 << 20);
   ASSERT_TRUE(file.ok()) << file.status();
   const auto header = ReadSafetensorsHeader(*file);
   ASSERT_TRUE(header.ok()) << header.status();
@@ -165,10 +165,10 @@ TEST(SafetensorsFiles, TheHeaderIsReadWithoutTheData) {
   const auto of_file = ReadSafetensorsHeaderOf(GG_TESTDATA "/library.safetensors");
   ASSERT_TRUE(of_file.ok()) << of_file.status();
   EXPECT_EQ(of_file->tensors.size(), 4u);
-  ASSERT_TRUE(WriteFile(path, Tensors(Tensor("[0,4]"), "", 3)).ok());
+  ASSERT_TRUE(platform::WriteFile(path, Tensors(Tensor("[0,4]"), "", 3)).ok());
   EXPECT_THAT(ReadSafetensorsHeaderOf(path).status().message(),
               HasSubstr("safetensors-header: its tensors take 4 bytes of data, the file has 3"));
-  ASSERT_TRUE(WriteFile(path, "123").ok());
+  ASSERT_TRUE(platform::WriteFile(path, "123").ok());
   EXPECT_THAT(ReadSafetensorsHeaderOf(path).status().message(), HasSubstr("it has 3 bytes"));
 }
 

@@ -17,13 +17,13 @@
 #include "core/spec/model_rules.h"
 #include "kernels/device.h"
 #include "kernels/tensor.h"
-#include "model/file.h"
 #include "model/initial.h"
 #include "model/onnx/reader.h"
 #include "model/onnx/writer.h"
 #include "model/ops/elementwise.h"
 #include "model/safetensors/weights.h"
 #include "model/zoo/zoo.h"
+#include "platform/file.h"
 #include "tests/support/test_files.h"
 #include "tests/unit/worker/daemon/job_worker.h"
 
@@ -51,7 +51,7 @@ class JobRunnerModel : public ::testing::Test {
     auto graph =
         model::MakeZooModel("mlp", {.input = {1, 6, 6}, .classes = 3, .hidden = {8}}).value();
     EXPECT_TRUE(model::GiveInitialValues(seed, &graph).ok());
-    EXPECT_TRUE(model::WriteFile(In("own.onnx"), model::WriteOnnx(graph).value()).ok());
+    EXPECT_TRUE(platform::WriteFile(In("own.onnx"), model::WriteOnnx(graph).value()).ok());
     JobSpec spec = SmallJob();
     spec.model.file = In("own.onnx");
     return spec;
@@ -75,7 +75,7 @@ class JobRunnerModel : public ::testing::Test {
     auto graph =
         model::MakeZooModel("mlp", {.input = {1, 6, 6}, .classes = 3, .hidden = {8}}).value();
     const absl::Status read =
-        model::AssignWeights(model::ReadFile(path, int64_t{1} << 20).value(), &graph);
+        model::AssignWeights(platform::ReadFile(path, int64_t{1} << 20).value(), &graph);
     EXPECT_TRUE(read.ok()) << read;
     std::map<std::string, std::vector<float>> weights;
     for (const model::Parameter& p : graph.parameters) weights[p.name] = *p.values;
@@ -109,7 +109,7 @@ TEST_F(JobRunnerModel, WeightsThatPyTorchCouldNotLoadAreRefusedBeforeTraining) {
   JobSpec spec = OwnModel();
   auto graph = model::ReadOnnxFile(spec.model.file, {}).value().graph;
   graph.parameters[0].name = "onnx::MatMul_7";
-  ASSERT_TRUE(model::WriteFile(spec.model.file, model::WriteOnnx(graph).value()).ok());
+  ASSERT_TRUE(platform::WriteFile(spec.model.file, model::WriteOnnx(graph).value()).ok());
   spec.model.output = In("trained.safetensors");
   EXPECT_THAT(Refused(spec).ShortDebugString(), HasSubstr("renamed or transposed weights"));
   spec.model.output = In("trained.onnx");
@@ -128,7 +128,7 @@ TEST_F(JobRunnerModel, TheLossOfAFilesNetworkIsThatOfTheJob) {
                              model::UnaryOptions{.kind = model::UnaryOptions::kSigmoid}),
                          .inputs = {logits},
                          .outputs = {graph.heads[0].value}});
-  ASSERT_TRUE(model::WriteFile(spec.model.file, model::WriteOnnx(graph).value()).ok());
+  ASSERT_TRUE(platform::WriteFile(spec.model.file, model::WriteOnnx(graph).value()).ok());
   spec.model.initial = "random";
   JobSpec named = SmallJob();
   std::set<uint64_t> trained;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "model/file.h"
+#include "platform/file.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -18,7 +18,7 @@
 #include "core/fail_points.h"
 #include "core/status.h"
 
-namespace gg::model {
+namespace gg::platform {
 namespace {
 
 constexpr unsigned int kUsualMode = 0666;
@@ -200,4 +200,4 @@ absl::Status CheckWritable(const std::string& path, int64_t bytes) {
                        : absl::OkStatus();
 }
 
-}  // namespace gg::model
+}  // namespace gg::platform

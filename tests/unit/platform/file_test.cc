@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "model/file.h"
+#include "platform/file.h"
 
 #include <sys/stat.h>
 #include <unistd.h>
@@ -10,7 +10,7 @@
 
 #include "gmock/gmock.h"
 
-namespace gg::model {
+namespace gg::platform {
 namespace {
 
 using testing::HasSubstr;
@@ -95,4 +95,4 @@ TEST(ModelFile, AFolderIsMadeWithThoseAboveIt) {
 }
 
 }  // namespace
-}  // namespace gg::model
+}  // namespace gg::platform

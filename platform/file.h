@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Model files on disk: read whole or in part, written so that there is the old content or the new, never half of it.
+// Files on disk: read whole or in part, written so that there is the old content or the new, never half of it.
 // Thread-safety: pure functions; two writers of one path leave the content of one of them.
 // Errors: name the path. kNotFound: not there. kInvalidArgument: no regular file, or larger than asked for. kDataLoss: shorter than
 // it was or than a range needs. kResourceExhausted: the disk, or what of it one may use, is full. kUnavailable: the system's message.
-#ifndef GOSSIPGRAD_MODEL_FILE_H_
-#define GOSSIPGRAD_MODEL_FILE_H_
+#ifndef GOSSIPGRAD_PLATFORM_FILE_H_
+#define GOSSIPGRAD_PLATFORM_FILE_H_
 
 #include <cstdint>
 #include <string>
@@ -16,7 +16,7 @@
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
 
-namespace gg::model {
+namespace gg::platform {
 
 absl::StatusOr<std::string> ReadFile(const std::string& path, int64_t most_bytes);
 
@@ -49,6 +49,6 @@ absl::Status SyncFolder(const std::string& folder);
 // Whether WriteFile could write so many bytes there now, as far as the file system can say without taking them. Leaves nothing behind.
 absl::Status CheckWritable(const std::string& path, int64_t bytes);
 
-}  // namespace gg::model
+}  // namespace gg::platform
 
-#endif  // GOSSIPGRAD_MODEL_FILE_H_
+#endif  // GOSSIPGRAD_PLATFORM_FILE_H_
