@@ -24,6 +24,7 @@
 #include "core/descriptor.h"
 #include "core/status.h"
 #include "files/artifact.h"
+#include "platform/file.h"
 
 namespace gg {
 namespace {
@@ -165,7 +166,7 @@ absl::Status PackArchive(const std::string& directory, const std::vector<std::st
   if (file.get() < 0) return FileError("write", archive);
   return StreamArchive(directory, paths, kind, [&](absl::string_view bytes) {
     GG_RETURN_IF_ERROR(may_continue());
-    return WriteFully(file.get(), bytes, archive);
+    return platform::WriteFully(file.get(), bytes, archive);
   });
 }
 
@@ -199,7 +200,7 @@ absl::Status UnpackArchive(const std::string& archive, const std::string& direct
       if (kind == ArchiveKind::kCopy) times[entry.path()] = entry.modified_nanos();
     }
     if (file.get() < 0 && !entry.data().empty()) break;
-    GG_RETURN_IF_ERROR(WriteFully(file.get(), entry.data(), directory));
+    GG_RETURN_IF_ERROR(platform::WriteFully(file.get(), entry.data(), directory));
   }
   return absl::DataLossError("the archive is corrupt or too large");
 }

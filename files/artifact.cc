@@ -19,6 +19,7 @@
 #include "core/checkpoint_id.h"
 #include "core/hex.h"
 #include "core/status.h"
+#include "platform/file.h"
 
 namespace gg {
 namespace {
@@ -116,15 +117,6 @@ absl::Status FileError(absl::string_view action, const std::string& path) {
   return error == ENOENT ? absl::NotFoundError(message) : absl::UnknownError(message);
 }
 
-absl::Status WriteFully(int file, absl::string_view data, const std::string& path) {
-  while (!data.empty()) {
-    const ssize_t written = TEMP_FAILURE_RETRY(write(file, data.data(), data.size()));
-    if (written < 0) return FileError("write", path);
-    data.remove_prefix(static_cast<size_t>(written));
-  }
-  return absl::OkStatus();
-}
-
 absl::StatusOr<ArtifactReader> ArtifactReader::Open(const std::vector<std::string>& paths) {
   ArtifactReader reader;
   for (const std::string& path : paths) {
@@ -182,7 +174,7 @@ absl::StatusOr<std::string> ArtifactReader::Read(uint64_t offset, uint64_t max_b
 absl::Status ArtifactWriter::Write(uint64_t offset, absl::string_view data) {
   if (offset == offset_ && file_.get() >= 0 && !data.empty()) {
     if (data.size() > missing_) return absl::DataLossError(path() + " is longer than listed");
-    GG_RETURN_IF_ERROR(WriteFully(file_.get(), data, path()));
+    GG_RETURN_IF_ERROR(platform::WriteFully(file_.get(), data, path()));
     // Gigabytes of dirty pages would stall the last call, and the commits of a store on this disk.
     sync_file_range(file_.get(), 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE);
     Count(data);

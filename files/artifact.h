@@ -53,7 +53,6 @@ bool IsPlainName(absl::string_view name);
 absl::Status CheckArtifact(const Artifact& artifact);
 // Of errno. Never kUnavailable, which transfers retry.
 absl::Status FileError(absl::string_view action, const std::string& path);
-absl::Status WriteFully(int file, absl::string_view data, const std::string& path);
 
 // Keeps its files open, so they may be deleted or replaced meanwhile.
 class ArtifactReader {

@@ -36,7 +36,7 @@ absl::Status JobLogs::Append(const std::string& job_id, const std::string& worke
   const std::string path = DirectoryOf(job_id) / std::to_string(last.number);
   const Descriptor file(open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
   if (file.get() < 0) return FileError("write", path);
-  GG_RETURN_IF_ERROR(WriteFully(file.get(), bytes, path));
+  GG_RETURN_IF_ERROR(platform::WriteFully(file.get(), bytes, path));
   last.room = room - bytes.size();
   return absl::OkStatus();
 }

@@ -74,16 +74,7 @@ bool IsInside(const std::filesystem::path& folder, const std::filesystem::path& 
 absl::Status WriteAll(int file, const std::string& path,
                       absl::FunctionRef<absl::Status(AppendToFile)> fill) {
   GG_RETURN_IF_ERROR(Annotate(FailAt(FailPoint::kFileWrite), path));
-  const auto append = [&](absl::string_view part) {
-    while (!part.empty()) {
-      const ssize_t put = write(file, part.data(), part.size());
-      if (put < 0 && errno == EINTR) continue;
-      if (put < 0) return Failed(path, "cannot be written", errno);
-      part.remove_prefix(static_cast<size_t>(put));
-    }
-    return absl::OkStatus();
-  };
-  GG_RETURN_IF_ERROR(fill(append));
+  GG_RETURN_IF_ERROR(fill([&](absl::string_view part) { return WriteFully(file, part, path); }));
   if (fsync(file) != 0) return Failed(path, "cannot be written", errno);
   return Annotate(FailAt(FailPoint::kFileSync), path);
 }
@@ -101,7 +92,8 @@ absl::StatusOr<Beside> OpenBeside(const std::string& path, unsigned int mode) {
         absl::StrCat(path, ": exists and is not a regular file, choose another name"));
   }
   std::string beside = absl::StrCat(path, ".", getpid(), ".tmp");
-  const int file = open(beside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode);
+  unlink(beside.c_str());  // What a killed process has left may have a wider mode.
+  const int file = open(beside.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
   if (file < 0) return Failed(path, "cannot be written", errno);
   return Beside{std::move(beside), file};
 }
@@ -149,6 +141,18 @@ absl::StatusOr<std::string> ReadRangeInFolder(const std::string& folder, const s
         absl::StrCat("\"", path, "\" is outside the model's directory: move it there"));
   }
   return ReadRange(real.string(), offset, length, most_bytes);
+}
+
+absl::Status WriteFully(int file, absl::string_view data, const std::string& path, int64_t offset) {
+  for (int64_t done = 0; done < std::ssize(data);) {
+    const absl::string_view rest = data.substr(done);
+    const ssize_t put = offset < 0 ? write(file, rest.data(), rest.size())
+                                   : pwrite(file, rest.data(), rest.size(), offset + done);
+    if (put < 0 && errno == EINTR) continue;
+    if (put < 0) return Failed(path, "cannot be written", errno);
+    done += put;
+  }
+  return absl::OkStatus();
 }
 
 absl::Status MakeFolder(const std::string& path) {

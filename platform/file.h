@@ -40,6 +40,10 @@ using AppendToFile = absl::FunctionRef<absl::Status(absl::string_view)>;
 absl::Status FillFile(const std::string& path, unsigned int mode,
                       absl::FunctionRef<absl::Status(AppendToFile)> fill);
 
+// Writes to an open file at `offset`, or with -1 at its position. It syncs nothing.
+absl::Status WriteFully(int file, absl::string_view data, const std::string& path,
+                        int64_t offset = -1);
+
 // With those above it. Fine where it is there already.
 absl::Status MakeFolder(const std::string& path);
 

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "security/authority.h"
 
-#include <fcntl.h>
 #include <openssl/bn.h>
 #include <openssl/ec.h>
 #include <openssl/pem.h>
@@ -18,6 +17,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
+#include "platform/file.h"
 #include "platform/network.h"
 #include "platform/read_file.h"
 #include "security/openssl.h"
@@ -40,18 +40,9 @@ absl::Status MakeFolder(const std::string& path) {
   return SystemError("create the directory", path);
 }
 
-// Readers see the old text or the new one.
 absl::Status WritePrivately(const std::string& path, absl::string_view text) {
-  const std::string draft = absl::StrCat(path, ".new");
-  unlink(draft.c_str());  // of a process that was killed
-  const int fd = open(draft.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-  if (fd < 0) return SystemError("write", path);
-  const bool written = write(fd, text.data(), text.size()) == static_cast<ssize_t>(text.size());
-  const bool closed = close(fd) == 0;
-  if (!written || !closed || rename(draft.c_str(), path.c_str()) != 0) {
-    return SystemError("write", path);
-  }
-  return absl::OkStatus();
+  return platform::FillFile(path, 0600,
+                            [text](platform::AppendToFile append) { return append(text); });
 }
 
 template <typename Write>
