@@ -67,7 +67,6 @@ nav:
       - Examples: repository/examples/README.md
   - Operate:
       - Other ways to launch:
-          - launching.md
           - Slurm: slurm.md
           - Kubernetes: kubernetes.md
           - Kubernetes pool: kubernetes-pool.md
@@ -94,6 +93,7 @@ nav:
       - python.md
       - reference/script-rules.md
       - reference/adapter-rules.md
+      - reference/ggrun-rules.md
       - guesses.md
       - job-file.md
       - ggctl.md
@@ -122,11 +122,9 @@ nav:
           - optimizers.md
           - placement.md
       - File formats:
-          - formats/README.md
           - formats/job.md
           - formats/datasets.md
           - formats/onnx.md
-          - formats/safetensors.md
           - formats/checkpoints.md
           - formats/graph.md
       - Changelog: repository/CHANGELOG.md
@@ -136,7 +134,6 @@ nav:
       - benchmarks/ggrun.md
       - benchmarks/gpu-codec.md
       - benchmarks/fsdp.md
-      - benchmarks/public-programs.md
       - benchmarks/pytorch.md
       - benchmarks/frameworks.md
       - benchmarks/quality.md
@@ -144,14 +141,13 @@ nav:
       - benchmarks/tuning.md
       - benchmarks/stragglers.md
       - benchmarks/faults.md
-      - benchmarks/restarts.md
-      - benchmarks/kubernetes.md
       - benchmarks/shaped.md
       - benchmarks/scale.md
       - benchmarks/link.md
       - benchmarks/distance.md
       - benchmarks/engine.md
       - benchmarks/accuracy.md
+      - benchmarks/simulate.md
       - benchmarks/files.md
       - benchmarks/build.md
   - Maintainers:
@@ -163,10 +159,3 @@ nav:
       - formats/coded-gradients.md
       - formats/store.md
       - Tests: repository/tests/README.md
-      - Internal benchmarks:
-          - benchmarks/simulate.md
-          - benchmarks/papers.md
-          - benchmarks/conformance.md
-          - benchmarks/sign-mean.md
-          - repository/bench/data/README.md
-          - repository/bench/hybrid/README.md
