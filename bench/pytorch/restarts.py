@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The steps and seconds that a Trainer loses to a fault: as a job on private disks, and under torchrun on a shared one.
 
-Run it with a Python that has torch and transformers. docs/benchmarks/restarts.md has the method.
+Run it with a Python that has torch and transformers. docs/benchmarks/faults.md has the method.
 """
 
 import argparse

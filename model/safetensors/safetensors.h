@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Safetensors files: 8 bytes with the length of a header, the header (JSON: for each tensor its type, shape and place), then the
-// data, row-major and little-endian (docs/formats/safetensors.md).
+// data, row-major and little-endian.
 //
 // Thread-safety: pure functions.
 // Errors: kInvalidArgument (not such a file; names tensor and field), kNotFound, kUnavailable (files).

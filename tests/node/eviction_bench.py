@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Measures what the eviction of one of two Pods costs, and prints the table of docs/benchmarks/kubernetes.md."""
+"""Measures what the eviction of one of two Pods costs, and prints its table for docs/benchmarks/faults.md."""
 
 import argparse
 import itertools

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The threads and the time that an owner of sign-mean takes for an answer, for workers and tuner.
-// The times are from docs/benchmarks/sign-mean.md. Thread-safety: pure functions.
+// No benchmark measures these times. Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_CORE_SPEC_EXCHANGE_SIGN_OWNER_H_
 #define GOSSIPGRAD_CORE_SPEC_EXCHANGE_SIGN_OWNER_H_
 

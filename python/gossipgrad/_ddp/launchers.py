@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Makes the processes of a job form one world, or fails the job with the remedy (docs/ggrun.md#launchers-in-a-job)."""
+"""Makes the processes of a job form one world, or fails the job with the remedy (docs/reference/ggrun-rules.md)."""
 
 from __future__ import annotations
 
