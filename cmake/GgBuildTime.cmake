@@ -9,7 +9,7 @@ string(JOIN "|" GG_HOT_TARGETS gg_core "gg_kernels(_reference.*|_onednn.*|_cuda.
 # Runs once per command or job, or does next to nothing in a step: -Og. All else, such as the transports and the
 # coordinator, gets -O1.
 string(JOIN "|" GG_COLD_TARGETS ggctl.* gg-coordinator gg-worker "gg_batch_(base|documents|tools|worker)"
-       "gg_(files|ggctl.*|kernels_check|model_onnx.*|platform_flags|telemetry.*)")
+       "gg_(files.*|ggctl.*|kernels_check|model_onnx.*|platform_flags|telemetry.*)")
 set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)  # the whole target
 
 # gg_library_batch(NAME FOLDER...): gg_library compiles these folders' sources in the one target gg_batch_NAME. Not where

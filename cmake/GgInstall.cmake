@@ -76,7 +76,7 @@ set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION science)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 # Opened at run time where they are present.
-set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "libopenblas0-openmp, libibverbs1, ibverbs-providers")
+set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "ca-certificates, libopenblas0-openmp, libibverbs1, ibverbs-providers")
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS dataset-fashion-mnist)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA "${PROJECT_SOURCE_DIR}/deploy/debian/postinst")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)

@@ -26,7 +26,8 @@ gg_layer(model/ops           core model)
 gg_layer(model/zoo           core model model/ops)
 gg_layer(model/onnx          core platform model model/ops)
 gg_layer(model/safetensors   core platform model)
-gg_layer(files               core platform proto security security/grpc)
+gg_layer(files/storage       core platform security)
+gg_layer(files               core files/storage platform proto security security/grpc)
 gg_layer(kernels             core model)
 gg_layer(kernels/reference/ops core model model/ops kernels)
 gg_layer(kernels/reference   core model kernels kernels/reference/ops)
@@ -88,7 +89,7 @@ gg_layer(coordinator/state   core core/spec core/schedule)
 gg_layer(coordinator/history core coordinator/state coordinator/store proto proto/codec)
 gg_layer(coordinator/store   core core/spec coordinator/state proto proto/codec)
 gg_layer(coordinator/service core files platform core/spec core/metrics proto proto/codec proto/json coordinator/state coordinator/history coordinator/store web security security/grpc)
-gg_layer(coordinator/daemon  core files core/spec core/metrics telemetry telemetry/grpc proto proto/codec coordinator/state coordinator/store coordinator/service web platform platform/flags security security/grpc)
+gg_layer(coordinator/daemon  core files files/storage core/spec core/metrics telemetry telemetry/grpc proto proto/codec coordinator/state coordinator/store coordinator/service web platform platform/flags security security/grpc)
 gg_layer(ggctl               worker/train files core core/spec core/schedule model model/ops model/zoo model/onnx model/safetensors proto proto/codec platform platform/flags worker/checkpoint worker/data worker/data/formats
                              worker/data/image worker/data/formats/registry ggctl/data
                              proto/json proto/json/spec rdma rdma/check security security/grpc telemetry web

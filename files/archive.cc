@@ -24,6 +24,7 @@
 #include "core/descriptor.h"
 #include "core/status.h"
 #include "files/artifact.h"
+#include "files/tree.h"
 #include "platform/file.h"
 
 namespace gg {
@@ -32,7 +33,6 @@ namespace {
 namespace io = google::protobuf::io;
 using gossipgrad::v1::ArchiveEntry;
 
-constexpr uint32_t kEntryDataBytes = 1 << 20;
 constexpr size_t kMaxEntryPath = 4096;
 constexpr int kSinkBytes = 256 << 10;
 
@@ -95,22 +95,25 @@ absl::Status AddLinkAndTime(const std::string& root, const std::filesystem::path
   struct stat about = {};
   if (lstat(source.c_str(), &about) != 0) return FileError("read", source);
   entry.set_modified_nanos(absl::ToUnixNanos(absl::TimeFromTimespec(about.st_mtim)));
-  std::error_code no_link;
-  std::filesystem::path target = std::filesystem::read_symlink(source, no_link);
-  // The copy will lie elsewhere, so a link within it must be relative.
-  if (target.is_absolute() &&
-      !std::filesystem::relative(target, root, no_link).string().starts_with(".."))
-    target = std::filesystem::proximate(target, source.parent_path(), no_link);
-  entry.set_link(target.string());
+  entry.set_link(PortableTargetOf(source, root));
   return absl::OkStatus();
 }
 
-void SetTimes(const std::string& directory, const std::map<std::string, int64_t>& nanos_by_path) {
-  for (const auto& [path, nanos] : nanos_by_path) {
-    const timespec time = absl::ToTimespec(absl::FromUnixNanos(nanos));
-    const timespec both[] = {time, time};
-    utimensat(AT_FDCWD, absl::StrCat(directory, "/", absl::StripSuffix(path, "/")).c_str(), both,
-              AT_SYMLINK_NOFOLLOW);
+absl::Status AddFile(const std::string& directory, const std::string& path, ArchiveKind kind,
+                     AddArchiveEntry add) {
+  const std::string source = absl::StrCat(directory, "/", path);
+  ArchiveEntry entry;
+  entry.set_path(path);
+  entry.set_executable(access(source.c_str(), X_OK) == 0);
+  if (kind == ArchiveKind::kCopy) GG_RETURN_IF_ERROR(AddLinkAndTime(directory, source, entry));
+  GG_RETURN_IF_ERROR(add(entry));
+  if (!entry.link().empty() || path.ends_with('/')) return absl::OkStatus();
+  GG_ASSIGN_OR_RETURN(const ArtifactReader reader, ArtifactReader::Open({source}));
+  entry.Clear();
+  for (uint64_t offset = 0;; offset += entry.data().size()) {
+    GG_ASSIGN_OR_RETURN(*entry.mutable_data(), reader.Read(offset, kEntryDataBytes));
+    if (entry.data().empty()) return absl::OkStatus();
+    GG_RETURN_IF_ERROR(add(entry));
   }
 }
 
@@ -125,47 +128,37 @@ bool EndsIntact(io::GzipInputStream& stream) {
 
 }  // namespace
 
-absl::Status StreamArchive(const std::string& directory, const std::vector<std::string>& paths,
-                           ArchiveKind kind, ArchiveSink sink) {
+absl::Status StreamEntries(ArchiveKind kind, ArchiveSink sink,
+                           absl::FunctionRef<absl::Status(AddArchiveEntry)> fill) {
   SinkStream output(sink);
   io::CopyingOutputStreamAdaptor raw(&output, kSinkBytes);
   io::GzipOutputStream::Options fast;
   fast.compression_level = kind == ArchiveKind::kScript ? 1 : 0;  // Weights hardly shrink.
   io::GzipOutputStream stream(&raw, fast);
-  ArchiveEntry entry;
-  const auto flush = [&] {
-    const bool written = google::protobuf::util::SerializeDelimitedToZeroCopyStream(
-        std::exchange(entry, {}), &stream);
+  const auto add = [&](const ArchiveEntry& entry) {
+    const bool written = google::protobuf::util::SerializeDelimitedToZeroCopyStream(entry, &stream);
     return written ? absl::OkStatus() : output.failure();
   };
-  for (const std::string& path : paths) {
-    const std::string source = absl::StrCat(directory, "/", path);
-    entry.set_path(path);
-    entry.set_executable(access(source.c_str(), X_OK) == 0);
-    if (kind == ArchiveKind::kCopy) GG_RETURN_IF_ERROR(AddLinkAndTime(directory, source, entry));
-    const bool has_data = entry.link().empty() && !absl::EndsWith(path, "/");
-    GG_RETURN_IF_ERROR(flush());
-    if (!has_data) continue;
-    GG_ASSIGN_OR_RETURN(const ArtifactReader reader, ArtifactReader::Open({source}));
-    for (uint64_t offset = 0;;) {
-      GG_ASSIGN_OR_RETURN(*entry.mutable_data(), reader.Read(offset, kEntryDataBytes));
-      if (entry.data().empty()) break;
-      offset += entry.data().size();
-      GG_RETURN_IF_ERROR(flush());
-    }
-  }
-  entry.set_last(true);
-  GG_RETURN_IF_ERROR(flush());
+  GG_RETURN_IF_ERROR(fill(add));
+  ArchiveEntry last;
+  last.set_last(true);
+  GG_RETURN_IF_ERROR(add(last));
   return stream.Close() && raw.Flush() ? absl::OkStatus() : output.failure();
 }
 
+absl::Status StreamArchive(const std::string& directory, const std::vector<std::string>& paths,
+                           ArchiveKind kind, ArchiveSink sink) {
+  return StreamEntries(kind, sink, [&](AddArchiveEntry add) {
+    for (const std::string& path : paths) GG_RETURN_IF_ERROR(AddFile(directory, path, kind, add));
+    return absl::OkStatus();
+  });
+}
+
 absl::Status PackArchive(const std::string& directory, const std::vector<std::string>& paths,
-                         const std::string& archive, ArchiveKind kind,
-                         absl::FunctionRef<absl::Status()> may_continue) {
+                         const std::string& archive) {
   const Descriptor file(open(archive.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
   if (file.get() < 0) return FileError("write", archive);
-  return StreamArchive(directory, paths, kind, [&](absl::string_view bytes) {
-    GG_RETURN_IF_ERROR(may_continue());
+  return StreamArchive(directory, paths, ArchiveKind::kScript, [&](absl::string_view bytes) {
     return platform::WriteFully(file.get(), bytes, archive);
   });
 }
@@ -186,7 +179,8 @@ absl::Status UnpackArchive(const std::string& archive, const std::string& direct
   for (uint64_t count = 0; ReadEntry(stream, entry); ++count) {
     if (entry.last()) {
       if (!EndsIntact(stream)) break;
-      SetTimes(directory, times);
+      for (const auto& [path, nanos] : times)
+        SetModified(absl::StrCat(directory, "/", path), nanos);
       return absl::OkStatus();
     }
     bytes += entry.data().size();

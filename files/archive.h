@@ -12,6 +12,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
+#include "gossipgrad/v1/file_service.pb.h"
 
 namespace gg {
 
@@ -26,14 +27,19 @@ enum class ArchiveKind : uint8_t {
 
 using ArchiveSink = absl::FunctionRef<absl::Status(absl::string_view)>;
 
+inline constexpr uint32_t kEntryDataBytes = 1 << 20;
+using AddArchiveEntry = absl::FunctionRef<absl::Status(const gossipgrad::v1::ArchiveEntry&)>;
+// Makes an archive of the entries that `fill` adds, each with at most kEntryDataBytes.
+absl::Status StreamEntries(ArchiveKind kind, ArchiveSink sink,
+                           absl::FunctionRef<absl::Status(AddArchiveEntry)> fill);
+
 // `paths` are relative to `directory`. Those of directories end in "/", and precede their files.
 // An error of `sink` ends it.
 absl::Status StreamArchive(const std::string& directory, const std::vector<std::string>& paths,
                            ArchiveKind kind, ArchiveSink sink);
-// Does the same into the file `archive`. An error of `may_continue` ends it.
+// Does the same for a script, into the file `archive`.
 absl::Status PackArchive(const std::string& directory, const std::vector<std::string>& paths,
-                         const std::string& archive, ArchiveKind kind = ArchiveKind::kScript,
-                         absl::FunctionRef<absl::Status()> may_continue = absl::OkStatus);
+                         const std::string& archive);
 
 // Writes only below `directory`, which exists, and follows no link in it. The archive begins at
 // byte `offset` of its file.

@@ -72,9 +72,17 @@ std::vector<Artifact> NewestUnconfirmedParts(const std::vector<Artifact>& artifa
   return NewestParts(artifacts, /*unconfirmed=*/true);
 }
 
+bool IsOutput(const Artifact& artifact) {
+  return artifact.name() == kModelArtifact || artifact.name().starts_with(kShardPrefix);
+}
+
+const google::protobuf::RepeatedPtrField<Artifact::File>& OwnFilesOf(const Artifact& artifact) {
+  return IsListed(artifact) ? artifact.list() : artifact.files();
+}
+
 uint64_t BytesOf(const Artifact& artifact) {
   uint64_t bytes = 0;
-  for (const Artifact::File& file : artifact.files()) bytes += file.bytes();
+  for (const Artifact::File& file : OwnFilesOf(artifact)) bytes += file.bytes();
   return bytes;
 }
 
@@ -93,28 +101,20 @@ absl::Status CheckArtifact(const Artifact& artifact) {
     return IsPlainName(file.name()) && names.insert(file.name()).second &&
            IsSha256(file.sha256()) && file.bytes() <= kMaxArtifactFileBytes;
   };
-  const auto& files = artifact.files();
+  const auto& files = OwnFilesOf(artifact);
+  const bool has_one_form = !IsListed(artifact) || (artifact.files().empty() && files.size() == 1 &&
+                                                    files[0].bytes() <= kMaxListBytes);
   const std::string& name = artifact.name();
   const bool is_named =
       artifact.job_id().empty()
-          ? files.size() == 1 && name == files[0].sha256()
+          ? files.size() == 1 && (IsListed(artifact) ? IsSha256(name) : name == files[0].sha256())
           : IsPlainName(artifact.job_id()) &&
-                (name == kModelArtifact || (name.starts_with(kShardPrefix) && IsPlainName(name)) ||
-                 ParsePartName(name).has_value() ||
+                ((IsOutput(artifact) && IsPlainName(name)) || ParsePartName(name).has_value() ||
                  name == NameOf(ParseCheckpointName(name).value_or(CheckpointId())));
-  if (is_named && !files.empty() && files.size() <= kMaxArtifactFiles &&
+  if (is_named && has_one_form && !files.empty() && files.size() <= kMaxArtifactFiles &&
       std::all_of(files.begin(), files.end(), is_valid))
     return absl::OkStatus();
   return absl::InvalidArgumentError("the list of files is malformed");
-}
-
-absl::Status FileError(absl::string_view action, const std::string& path) {
-  const int error = errno;
-  const std::string message =
-      absl::StrCat("cannot ", action, " ", path, ": ", std::strerror(error));
-  if (error == ENOSPC || error == EDQUOT || error == EFBIG)
-    return absl::ResourceExhaustedError(message);
-  return error == ENOENT ? absl::NotFoundError(message) : absl::UnknownError(message);
 }
 
 absl::StatusOr<ArtifactReader> ArtifactReader::Open(const std::vector<std::string>& paths) {
@@ -129,29 +129,23 @@ absl::StatusOr<ArtifactReader> ArtifactReader::Open(const std::vector<std::strin
   return reader;
 }
 
-uint64_t ArtifactReader::bytes() const {
-  uint64_t sum = 0;
-  for (const File& file : files_) sum += file.bytes;
-  return sum;
+std::vector<std::pair<std::string, std::string>> ArtifactReader::OpenPaths() const {
+  std::vector<std::pair<std::string, std::string>> paths;
+  paths.reserve(files_.size());
+  for (const File& file : files_)
+    paths.emplace_back(std::filesystem::path(file.path).filename(),
+                       absl::StrCat("/proc/self/fd/", file.descriptor.get()));
+  return paths;
 }
 
-absl::Status ArtifactReader::Describe(Artifact& artifact,
-                                      absl::FunctionRef<absl::Status()> may_continue) const {
-  uint64_t offset = 0;
-  for (const File& file : files_) {
-    Sha256 hash;
-    for (const uint64_t end = offset + file.bytes; offset < end;) {
-      GG_RETURN_IF_ERROR(may_continue());
-      GG_ASSIGN_OR_RETURN(const std::string chunk, Read(offset, kMaxChunkBytes));
-      hash.Add(chunk);
-      offset += chunk.size();
-    }
-    Artifact::File& listed = *artifact.add_files();
-    listed.set_name(std::filesystem::path(file.path).filename());
-    listed.set_bytes(file.bytes);
-    listed.set_sha256(hash.Finish());
+absl::StatusOr<std::string> ArtifactReader::Hash() const {
+  Sha256 hash;
+  for (uint64_t offset = 0;;) {
+    GG_ASSIGN_OR_RETURN(const std::string chunk, Read(offset, kMaxChunkBytes));
+    if (chunk.empty()) return hash.Finish();
+    hash.Add(chunk);
+    offset += chunk.size();
   }
-  return absl::OkStatus();
 }
 
 absl::StatusOr<std::string> ArtifactReader::Read(uint64_t offset, uint64_t max_bytes) const {
@@ -191,7 +185,7 @@ void ArtifactWriter::Count(absl::string_view data) {
 absl::Status ArtifactWriter::CatchUp() {
   std::string buffer(64 << 10, '\0');
   for (const uint64_t end = offset_ + kMaxCatchUpBytes; !complete() && offset_ < end;) {
-    const Artifact::File& listed = artifact_.files(index_);
+    const Artifact::File& listed = OwnFilesOf(artifact_)[index_];
     if (file_.get() < 0) {
       std::error_code error;
       std::filesystem::create_directories(directory_, error);

@@ -18,6 +18,7 @@
 #include "absl/strings/string_view.h"
 #include "core/checkpoint_id.h"
 #include "core/descriptor.h"
+#include "files/storage/file_io.h"
 #include "gossipgrad/v1/file_service.pb.h"
 #include "security/sha256.h"
 
@@ -29,6 +30,8 @@ inline constexpr char kModelArtifact[] = "model";
 // With a job's restarts, a dot and a rank, it names the output files that no lower rank has.
 inline constexpr char kShardPrefix[] = "shard-";
 inline constexpr uint64_t kMaxChunkBytes = 3 << 20;  // within the coordinator's limit of a message
+
+inline constexpr uint64_t kMaxListBytes = 64 << 20;
 
 // One machine's files of a DDP program's checkpoint. The checkpoint is whole with all its parts.
 struct CheckpointPart {
@@ -44,6 +47,16 @@ std::vector<Artifact> NewestWholeParts(const std::vector<Artifact>& artifacts);
 // Returns the parts of the newest unconfirmed save by rank. Those of lost machines are missing.
 std::vector<Artifact> NewestUnconfirmedParts(const std::vector<Artifact>& artifacts);
 
+// A listed artifact has only a list of its files, whose blocks are stored apart (file_list.h).
+// A packed one, as release 0.4 makes them, has the files themselves.
+inline bool IsListed(const Artifact& artifact) {
+  return !artifact.list().empty();
+}
+// Returns whether it is a model, or a shard of one.
+bool IsOutput(const Artifact& artifact);
+// Returns the files that travel in chunks: the list, or those of a packed artifact.
+const google::protobuf::RepeatedPtrField<Artifact::File>& OwnFilesOf(const Artifact& artifact);
+// Returns the size of those files.
 uint64_t BytesOf(const Artifact& artifact);
 // Differs for any two artifacts.
 std::string DigestOf(const Artifact& artifact);
@@ -51,16 +64,15 @@ std::string DigestOf(const Artifact& artifact);
 bool IsPlainName(absl::string_view name);
 // kInvalidArgument: it must not be used to make paths.
 absl::Status CheckArtifact(const Artifact& artifact);
-// Of errno. Never kUnavailable, which transfers retry.
-absl::Status FileError(absl::string_view action, const std::string& path);
 
 // Keeps its files open, so they may be deleted or replaced meanwhile.
 class ArtifactReader {
  public:
   static absl::StatusOr<ArtifactReader> Open(const std::vector<std::string>& paths);
-  // Lists the files in `artifact`, which takes reading them. Ends with an error of `may_continue`.
-  absl::Status Describe(Artifact& artifact, absl::FunctionRef<absl::Status()> may_continue) const;
-  uint64_t bytes() const;
+  // Returns the SHA-256 of all bytes.
+  absl::StatusOr<std::string> Hash() const;
+  // Returns the name of each file, with a path that reaches it for as long as this lives.
+  std::vector<std::pair<std::string, std::string>> OpenPaths() const;
   // Not across the end of a file. Empty after the last.
   absl::StatusOr<std::string> Read(uint64_t offset, uint64_t max_bytes) const;
 
@@ -85,12 +97,12 @@ class ArtifactWriter {
   absl::Status Write(uint64_t offset, absl::string_view data);
   uint64_t offset() const { return offset_; }
   // Every file is verified and synced.
-  bool complete() const { return index_ == artifact_.files_size(); }
+  bool complete() const { return index_ == OwnFilesOf(artifact_).size(); }
 
  private:
   absl::Status CatchUp();
   void Count(absl::string_view data);
-  std::string path() const { return directory_ + "/" + artifact_.files(index_).name(); }
+  std::string path() const { return directory_ + "/" + OwnFilesOf(artifact_)[index_].name(); }
 
   const Artifact artifact_;
   const std::string directory_;

@@ -23,6 +23,8 @@ namespace fs = std::filesystem;
 
 constexpr absl::string_view kBackupMark = "gossipgrad files 1\n";
 
+constexpr char kRestoredSuffix[] = ".restored";
+
 // Only its owner can enter it, since it will hold keys.
 absl::Status MakeEmptyDirectory(const fs::path& path) {
   std::error_code ignored;
@@ -110,10 +112,28 @@ absl::StatusOr<bool> RestoreBackup(const BackupPlaces& places) {
       RestoreAuthority(copy / "certs", places.ca.empty() ? places.store + ".certs" : places.ca));
   fs::remove(files / "secret", ignored);  // Running workers have tokens of the snapshot's.
   GG_RETURN_IF_ERROR(MergeInto(copy / "files", files, /*depth=*/3));
+  GG_RETURN_IF_ERROR(MergeInto(copy / "files/blocks", files / "blocks", /*depth=*/3));
+  GG_RETURN_IF_ERROR(platform::WriteFile(
+      places.store + kRestoredSuffix, absl::FormatTime(absl::Now(), absl::UTCTimeZone()) + "\n"));
   fs::remove(places.store + "-wal", ignored);  // It belongs to the store that this one replaces.
   if (syncfs(store.get()) != 0 || ftruncate(store.get(), *end) != 0)
     return FileError("write", places.store);
   return true;
+}
+
+absl::Time RestoreTimeOf(const std::string& store) {
+  absl::Time time;
+  const std::string text = platform::ReadFile(store + kRestoredSuffix, 1024).value_or("");
+  return absl::ParseTime(absl::RFC3339_full, text, &time, nullptr) ? time : absl::InfinitePast();
+}
+
+std::string OmittedFromBackup(const FileStore* files) {
+  const BlockStore* const bucket = files == nullptr ? nullptr : files->bucket_blocks();
+  if (bucket == nullptr) return "";
+  return absl::StrCat("It leaves ", InMiB(bucket->HeldBytes()),
+                      " of scripts, checkpoints and models in ", bucket->storage().name(),
+                      ". Restore it with the same --files-bucket; the coordinator then also finds "
+                      "later uploads there.");
 }
 
 }  // namespace gg

@@ -26,6 +26,11 @@ absl::Status WriteBackup(const BackupPlaces& places, FileStore* files, ArchiveSi
 // Returns whether it was one. After a crash, the next call finishes the work. It changes the
 // umask meanwhile, so call it before other threads make files.
 absl::StatusOr<bool> RestoreBackup(const BackupPlaces& places);
+// Returns when the store was last restored, or the infinite past.
+absl::Time RestoreTimeOf(const std::string& store);
+
+// Returns a sentence that says what a backup leaves in the bucket, or "". `files` may be null.
+std::string OmittedFromBackup(const FileStore* files);
 
 }  // namespace gg
 

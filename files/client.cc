@@ -1,180 +1,152 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "files/client.h"
 
-#include <grpcpp/grpcpp.h>
 #include <algorithm>
-#include <cstdio>
 #include <filesystem>
-#include <system_error>
-#include <utility>
-#include "absl/strings/str_cat.h"
-#include "absl/time/clock.h"
-#include "core/clock.h"
-#include "core/status.h"
-#include "platform/file.h"
-#include "platform/file_lock.h"
-#include "platform/pause.h"
+#include <set>
+
+#include "files/block_transfer.h"
+#include "files/packing.h"
+#include "platform/host.h"
 
 namespace gg {
 namespace {
 
 namespace v1 = gossipgrad::v1;
+using Stub = FileChannel::Stub;
 
-// Only one chunk is in flight, so a heartbeat never queues behind more than about this.
-constexpr absl::Duration kChunkTime = absl::Milliseconds(500);
-constexpr uint64_t kMinChunkBytes = 32 << 10;
-constexpr absl::Duration kChunkTimeout = absl::Seconds(60);
-constexpr absl::Duration kTransferSlice = absl::Milliseconds(100);
-// A yielding upload pauses for so many times what a chunk took.
-constexpr int kYieldFactor = 11;
-
-std::shared_ptr<grpc::Channel> ConnectForFiles(const FileClientOptions& options) {
-  grpc::ChannelArguments arguments;
-  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-  arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
-  return grpc::CreateCustomChannel(options.coordinator,
-                                   options.tls == nullptr
-                                       ? grpc::InsecureChannelCredentials()
-                                       : options.tls->ForClient(Role::kCoordinator, ""),
-                                   arguments);
-}
+// So often, blocks that were sent may be found missing.
+constexpr int kMaxUploadRounds = 4;
 
 }  // namespace
 
-FileClient::FileClient(FileClientOptions options)
-    : options_(std::move(options)), chunk_bytes_(kMinChunkBytes) {}
-
-absl::Status FileClient::Pause(absl::Duration time) const {
-  for (; time > absl::ZeroDuration(); time -= kTransferSlice) {
-    GG_RETURN_IF_ERROR(options_.may_continue());
-    PauseFor(std::min(time, kTransferSlice));
-  }
-  return absl::OkStatus();
-}
-
-template <typename Request, typename Response>
-absl::StatusOr<Response> FileClient::Call(Method<Request, Response> method, Request request) {
-  if (!request.has_access()) *request.mutable_access() = options_.access;
-  for (const absl::Time deadline = RealClock().Now() + options_.timeout;;) {
-    if (stub_ == nullptr) stub_ = v1::FileService::NewStub(ConnectForFiles(options_));
-    const absl::Time began = RealClock().Now();
-    grpc::CompletionQueue queue;
-    grpc::ClientContext context;
-    context.set_deadline(
-        absl::ToChronoTime(absl::Now() + std::min(kChunkTimeout, options_.timeout)));
-    Response response;
-    grpc::Status ended;
-    const auto call = ((*stub_).*method)(&context, request, &queue);
-    call->Finish(&response, &ended, this);
-    absl::Status stopped = options_.may_continue();
-    void* tag = nullptr;
-    bool ok = false;
-    while (queue.AsyncNext(&tag, &ok, absl::ToChronoTime(absl::Now() + kTransferSlice)) ==
-           grpc::CompletionQueue::TIMEOUT) {
-      stopped.Update(options_.may_continue());
-      if (!stopped.ok()) context.TryCancel();
-    }
-    GG_RETURN_IF_ERROR(stopped);
-    call_time_ = RealClock().Now() - began;
-    const auto moved = static_cast<double>(request.ByteSizeLong() + response.ByteSizeLong());
-    // At most twice as much, since a link's burst allowance makes small chunks look fast.
-    const double fits = moved * std::min(2.0, absl::FDivDuration(kChunkTime, call_time_));
-    chunk_bytes_ = std::clamp(static_cast<uint64_t>(fits), kMinChunkBytes, kMaxChunkBytes);
-    if (ended.ok()) return response;
-
-    const absl::Status status(static_cast<absl::StatusCode>(ended.error_code()),
-                              ended.error_message());
-    if (absl::IsUnimplemented(status))
-      return absl::FailedPreconditionError("the coordinator is too old to keep files: upgrade it");
-    if (!absl::IsUnavailable(status) && !absl::IsDeadlineExceeded(status) &&
-        !absl::IsCancelled(status))
-      return status;
-    if (RealClock().Now() >= deadline) {
-      return absl::UnavailableError(
-          absl::StrCat("the coordinator at ", options_.coordinator, " has not answered for ",
-                       absl::FormatDuration(options_.timeout), ": ", status.message()));
-    }
-    stub_ = nullptr;  // the connection may have died without a word
-    GG_RETURN_IF_ERROR(Pause(absl::Seconds(1)));
-  }
+v1::ListArtifactsRequest FileClient::ListRequest(const std::string& job_id) const {
+  v1::ListArtifactsRequest request;
+  *request.mutable_access() = options().access;
+  request.set_job_id(job_id);
+  request.set_takes_lists(true);
+  return request;
 }
 
 absl::StatusOr<std::vector<Artifact>> FileClient::List(const std::string& job_id) {
-  v1::ListArtifactsRequest request;
-  request.set_job_id(job_id);
-  GG_ASSIGN_OR_RETURN(const auto response, Call(&Stub::AsyncListArtifacts, std::move(request)));
+  GG_ASSIGN_OR_RETURN(const auto response,
+                      channel_.Call(&Stub::AsyncListArtifacts, ListRequest(job_id)));
   for (const Artifact& artifact : response.artifacts()) GG_RETURN_IF_ERROR(CheckArtifact(artifact));
   return std::vector<Artifact>(response.artifacts().begin(), response.artifacts().end());
 }
 
 absl::StatusOr<uint64_t> FileClient::Room() {
-  v1::ListArtifactsRequest request;
-  request.set_job_id(options_.access.job_id());
+  v1::ListArtifactsRequest request = ListRequest(options().access.job_id());
   request.set_wants_room(true);
-  GG_ASSIGN_OR_RETURN(const auto response, Call(&Stub::AsyncListArtifacts, std::move(request)));
+  GG_ASSIGN_OR_RETURN(const auto response, channel_.Call(&Stub::AsyncListArtifacts, request));
   return response.has_room_bytes() ? response.room_bytes() : UINT64_MAX;
 }
 
 absl::StatusOr<bool> FileClient::HasForgotten(const std::string& job_id) {
-  v1::ListArtifactsRequest request;
-  request.set_job_id(job_id);
+  v1::ListArtifactsRequest request = ListRequest(job_id);
   request.mutable_access()->set_job_id(job_id);
-  absl::Status status = Call(&Stub::AsyncListArtifacts, std::move(request)).status();
+  request.mutable_access()->clear_token();
+  absl::Status status = channel_.Call(&Stub::AsyncListArtifacts, request).status();
   if (absl::IsUnavailable(status) || absl::IsCancelled(status)) return status;
   return absl::IsNotFound(status);
 }
 
-absl::Status FileClient::Upload(Artifact artifact, const ArtifactReader& files) {
-  GG_RETURN_IF_ERROR(files.Describe(artifact, options_.may_continue));
-  if (artifact.job_id().empty()) artifact.set_name(artifact.files(0).sha256());
-  for (v1::PutChunkRequest request;;) {
-    *request.mutable_artifact() = artifact;
-    GG_ASSIGN_OR_RETURN(const auto response,
-                        Call(&Stub::AsyncPutChunk, std::exchange(request, {})));
-    if (response.complete()) return absl::OkStatus();
-    options_.progress(response.offset(), BytesOf(artifact));
-    if (options_.yields())
-      GG_RETURN_IF_ERROR(Pause(kYieldFactor * std::min(call_time_, 2 * kChunkTime)));
+absl::StatusOr<v1::PutChunkResponse> FileClient::SendOwnFiles(const Artifact& artifact,
+                                                              ReadChunk read) {
+  v1::PutChunkRequest request;
+  *request.mutable_access() = options().access;
+  *request.mutable_artifact() = artifact;
+  for (;;) {
+    GG_ASSIGN_OR_RETURN(auto response, channel_.Call(&Stub::AsyncPutChunk, request));
+    if (response.complete() || !response.missing().empty()) return response;
+    if (!IsListed(artifact)) {
+      options().progress(response.offset(), BytesOf(artifact));
+      if (options().yields())
+        GG_RETURN_IF_ERROR(
+            channel_.Pause(kYieldFactor * std::min(channel_.call_time(), absl::Seconds(1))));
+    }
     request.set_offset(response.offset());
-    GG_ASSIGN_OR_RETURN(*request.mutable_data(), files.Read(response.offset(), chunk_bytes_));
+    GG_ASSIGN_OR_RETURN(*request.mutable_data(), read(response.offset(), channel_.chunk_bytes()));
   }
 }
 
-absl::Status FileClient::Receive(const Artifact& artifact, const std::string& staging) {
-  ArtifactWriter writer(artifact, staging);
+absl::Status FileClient::Upload(Artifact artifact, const ArtifactReader& files) {
+  GG_ASSIGN_OR_RETURN(const LocalFiles hashed,
+                      LocalFiles::Hash(files, {.may_continue = options().may_continue}));
+  return Upload(std::move(artifact), hashed.list().entries(0).path(), hashed);
+}
+
+absl::Status FileClient::Upload(Artifact artifact, const std::string& name,
+                                const LocalFiles& files) {
+  const std::string list = files.list().SerializeAsString();
+  if (list.size() > kMaxListBytes) {
+    return absl::InvalidArgumentError(absl::StrCat("the list of its ", files.list().entries_size(),
+                                                   " files exceeds ", InMiB(kMaxListBytes),
+                                                   ": write fewer files"));
+  }
+  artifact.set_listed_bytes(BytesOf(files.list()));
+  Artifact::File& list_file = *artifact.add_list();
+  list_file.set_name(name);
+  list_file.set_bytes(list.size());
+  list_file.set_sha256(Sha256Of(list));
+  GG_RETURN_IF_ERROR(CheckArtifact(artifact));
+
+  for (int round = 0; round < kMaxUploadRounds; ++round) {
+    const auto offered = SendOwnFiles(artifact, [&](uint64_t offset, uint64_t bytes) {
+      return std::string(absl::ClippedSubstr(list, offset, bytes));
+    });
+    // To a coordinator of release 0.4, a listed artifact is one without files.
+    if (absl::IsInvalidArgument(offered.status())) return UploadPacked(artifact, files);
+    if (!offered.ok() || offered->complete()) return offered.status();
+    if (round > 1) GG_RETURN_IF_ERROR(channel_.Pause(absl::Seconds(round)));
+    const std::set<std::string> missing(offered->missing().begin(), offered->missing().end());
+    std::vector<BlockTransfer::Task> tasks;
+    for (FileBlock& block : DistinctBlocksOf(files.list())) {
+      if (missing.contains(block.hash)) tasks.push_back({&artifact, std::move(block)});
+    }
+    GG_RETURN_IF_ERROR(
+        BlockTransfer(options(), artifact, ObjectUse::kWrite)
+            .Move(std::move(tasks), std::bind_front(&LocalFiles::ReadBlock, &files)));
+  }
+  return absl::DataLossError(
+      "the coordinator does not find the blocks that were sent: check that its bucket lists new "
+      "objects at once");
+}
+
+absl::Status FileClient::UploadPacked(const Artifact& listed, const LocalFiles& files) {
+  namespace fs = std::filesystem;
+  std::error_code ignored;
+  const fs::path parent =
+      options().scratch.empty() ? fs::temp_directory_path(ignored) : fs::path(options().scratch);
+  const fs::path directory = parent / absl::StrCat(".packed-", UniqueBits());
+  const auto read = [&](const FileBlock& block, std::string& data) {
+    GG_RETURN_IF_ERROR(options().may_continue());
+    return files.ReadBlock(block, data);
+  };
+  const absl::StatusOr<Artifact> packed = PackListed(listed, files.list(), read, directory);
+  const absl::StatusOr<ArtifactReader> reader =
+      packed.ok() ? OpenOwnFiles(*packed, directory) : packed.status();
+  fs::remove_all(directory, ignored);
+  GG_RETURN_IF_ERROR(reader.status());
+  return SendOwnFiles(*packed, std::bind_front(&ArtifactReader::Read, &*reader)).status();
+}
+
+absl::Status FileClient::ReceiveOwnFiles(const Artifact& artifact, const std::string& directory) {
+  ArtifactWriter writer(artifact, directory);
   GG_RETURN_IF_ERROR(writer.Write(0, ""));
+  v1::GetChunkRequest request;
+  *request.mutable_access() = options().access;
+  *request.mutable_artifact() = artifact;
   while (!writer.complete()) {
-    options_.progress(writer.offset(), BytesOf(artifact));
-    v1::GetChunkRequest request;
-    *request.mutable_artifact() = artifact;
+    if (!IsListed(artifact)) options().progress(writer.offset(), BytesOf(artifact));
     request.set_offset(writer.offset());
-    request.set_max_bytes(chunk_bytes_);
-    GG_ASSIGN_OR_RETURN(const auto response, Call(&Stub::AsyncGetChunk, request));
+    request.set_max_bytes(channel_.chunk_bytes());
+    GG_ASSIGN_OR_RETURN(const auto response, channel_.Call(&Stub::AsyncGetChunk, request));
     GG_RETURN_IF_ERROR(writer.Write(writer.offset(), response.data()));
     if (writer.offset() == request.offset() && !writer.complete())
       return absl::DataLossError(artifact.name() + " is incomplete at the coordinator");
   }
   return absl::OkStatus();
-}
-
-absl::Status FileClient::Download(const Artifact& artifact, const std::string& directory,
-                                  const std::string& first_name) {
-  const std::string staging =
-      absl::StrCat(directory, "/.download-", DigestOf(artifact).substr(0, 16));
-  GG_RETURN_IF_ERROR(platform::MakeFolder(directory));
-  GG_ASSIGN_OR_RETURN(const auto lock, FileLock::Take(staging, absl::Seconds(1)));
-  absl::Status status = Receive(artifact, staging);
-  if (absl::IsUnavailable(status) || absl::IsCancelled(status)) return status;  // may resume
-  for (int i = 0; status.ok() && i < artifact.files_size(); ++i) {
-    const std::string& name = artifact.files(i).name();
-    const std::string path =
-        absl::StrCat(directory, "/", i > 0 || first_name.empty() ? name : first_name);
-    if (std::rename(absl::StrCat(staging, "/", name).c_str(), path.c_str()) != 0)
-      status = FileError("write", path);
-  }
-  std::error_code ignored;
-  std::filesystem::remove_all(staging, ignored);
-  return status;
 }
 
 }  // namespace gg

@@ -2,18 +2,18 @@
 #include "files/store.h"
 
 #include <sys/stat.h>
+
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
-#include <optional>
-#include <system_error>
-#include <utility>
+
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
 #include "absl/time/clock.h"
-#include "core/checkpoint_id.h"
 #include "core/clock.h"
 #include "core/status.h"
+#include "files/packing.h"
+#include "files/retention.h"
 #include "files/tree.h"
 #include "platform/file.h"
 #include "security/mac.h"
@@ -22,57 +22,30 @@ namespace gg {
 namespace {
 
 namespace fs = std::filesystem;
+namespace v1 = gossipgrad::v1;
 
-// An artifact's directory holds this file, and its own files in "files".
-constexpr char kArtifactList[] = "artifact.pb";
 constexpr absl::Duration kTransferIdle = absl::Minutes(1);
+constexpr absl::Duration kGivenUpIdle = absl::Seconds(10);  // Of an upload that has a successor.
 // In each direction. They share 256 file descriptors with the clients.
 constexpr size_t kMaxOpenTransfers = 24;
+constexpr size_t kDeletionsPerCollection = 1000;  // In a bucket.
 
-uint64_t BytesBelow(const fs::path& path) {
-  struct stat about = {};
-  if (lstat(path.c_str(), &about) != 0) return 0;
-  if (!S_ISDIR(about.st_mode)) return static_cast<uint64_t>(about.st_size);
-  uint64_t bytes = 0;
-  for (const fs::path& child : ChildrenOf(path)) bytes += BytesBelow(child);
-  return bytes;
+uint64_t BytesLeft(uint64_t all, uint64_t taken) {
+  return all - std::min(all, taken);
 }
 
-absl::Time ModifiedAt(const fs::path& path) {
-  struct stat about = {};
-  return stat(path.c_str(), &about) == 0 ? absl::TimeFromTimespec(about.st_mtim) : absl::Now();
-}
-
-void Touch(const fs::path& path) {
-  std::error_code ignored;
-  fs::last_write_time(path, fs::file_time_type::clock::now(), ignored);
-}
-
-void Discard(const fs::path& path) {
-  std::error_code ignored;                    // the next Collect tries again
-  fs::remove(path / kArtifactList, ignored);  // first, so that no half of it is listed
-  fs::remove_all(path, ignored);
-}
-
-std::optional<Artifact> ArtifactIn(const fs::path& directory) {
-  Artifact artifact;
-  const auto bytes = platform::ReadFile(directory / kArtifactList, 1 << 20);
-  if (bytes.ok() && artifact.ParseFromString(*bytes) && CheckArtifact(artifact).ok())
-    return artifact;
-  return std::nullopt;
-}
-
-std::string InMiB(uint64_t bytes) {
-  return absl::StrFormat("%.1f MiB", static_cast<double>(bytes) / (1 << 20));
+// The client would begin again, for ever.
+absl::Status WithoutRetry(const absl::Status& status) {
+  return absl::IsUnavailable(status) ? absl::UnknownError(status.message()) : status;
 }
 
 }  // namespace
 
 struct FileStore::Upload {
-  Upload(const Artifact& artifact, const fs::path& directory)
-      : staging(directory), bytes(BytesOf(artifact)), writer(artifact, directory / "files") {}
+  Upload(const Artifact& artifact, const ArtifactDirectory& directory)
+      : staging(directory), bytes(BytesOf(artifact)), writer(artifact, directory.own_files()) {}
 
-  const fs::path staging;
+  const ArtifactDirectory staging;
   const uint64_t bytes;
   Mutex mu;  // before the store's
   ArtifactWriter writer ABSL_GUARDED_BY(mu);
@@ -80,7 +53,19 @@ struct FileStore::Upload {
 };
 
 FileStore::FileStore(FileStoreOptions options, std::string secret)
-    : options_(std::move(options)), root_(options_.directory), secret_(std::move(secret)) {}
+    : options_(std::move(options)), layout_{options_.directory}, secret_(std::move(secret)) {
+  if (options_.bucket != nullptr) {
+    // Several clusters may share a bucket. A restored one has the secret, and so the name, of its snapshot.
+    const std::string cluster =
+        absl::BytesToHexString(Mac(secret_, {"bucket", "prefix"}).substr(0, 6));
+    bucket_blocks_ = std::make_unique<BlockStore>(*options_.bucket, "gossipgrad-" + cluster + "/",
+                                                  /*has_records=*/true);
+  }
+  MutexLock lock(&mu_);
+  HoldBlocksIn(layout_.incoming());
+  HoldBlocksIn(layout_.OfJob(""));
+  for (const fs::path& job : ChildrenOf(layout_.jobs())) HoldBlocksIn(job);
+}
 
 absl::StatusOr<std::unique_ptr<FileStore>> FileStore::Open(FileStoreOptions options) {
   if (mkdir(options.directory.c_str(), 0700) != 0 && errno != EEXIST)
@@ -95,190 +80,267 @@ absl::StatusOr<std::unique_ptr<FileStore>> FileStore::Open(FileStoreOptions opti
   return std::unique_ptr<FileStore>(new FileStore(std::move(options), *std::move(secret)));
 }
 
+void FileStore::HoldBlocksIn(const fs::path& parent) {
+  const bool is_incoming = parent == layout_.incoming();
+  for (const ArtifactDirectory& directory : DirectoriesIn(parent)) {
+    const absl::StatusOr<BlockKeys> keys = directory.ReadKeys();
+    if (absl::IsNotFound(keys.status())) continue;
+    const std::optional<Artifact> artifact = directory.ReadArtifact();
+    if (!keys.ok() || !artifact.has_value()) {
+      knows_all_keys_ = false;
+    } else if (is_incoming && layout_.Of(*artifact).Has(*artifact)) {
+      directory.Remove();
+    } else if (BlockStore* blocks =
+                   keys->record_key().empty() ? &disk_blocks_ : bucket_blocks_.get()) {
+      blocks->Hold(*artifact, *keys);
+      if (is_incoming) offers_[DigestOf(*artifact)] = *artifact;
+    }
+  }
+}
+
+absl::StatusOr<BlockStore*> FileStore::BlocksHolding(const Artifact& artifact) {
+  if (bucket_blocks_ != nullptr && bucket_blocks_->Holds(artifact)) return bucket_blocks_.get();
+  if (disk_blocks_.Holds(artifact)) return &disk_blocks_;
+  if (!layout_.Of(artifact).Has(artifact))
+    return absl::FailedPreconditionError(artifact.name() + " is no longer at the coordinator");
+  if (const auto keys = layout_.Of(artifact).ReadKeys(); !keys.ok())
+    return absl::DataLossError(keys.status().message());
+  return absl::FailedPreconditionError(
+      artifact.name() + " is in a bucket: start gg-coordinator with its --files-bucket");
+}
+
 std::string FileStore::TokenOf(const std::string& job_id) const {
   return Mac(secret_, {job_id});
 }
 
-fs::path FileStore::DirectoryOf(const std::string& job_id) const {
-  return job_id.empty() ? root_ / "archives" : root_ / "jobs" / job_id;
-}
-
-fs::path FileStore::PathOf(const Artifact& artifact) const {
-  return DirectoryOf(artifact.job_id()) / artifact.name();
-}
-
-bool FileStore::Has(const Artifact& artifact) const {
-  const std::optional<Artifact> stored = ArtifactIn(PathOf(artifact));
-  return stored.has_value() && DigestOf(*stored) == DigestOf(artifact);
-}
-
-std::vector<FileStore::Stored> FileStore::List(const std::string& job_id) const {
-  std::vector<Stored> found;
-  for (const fs::path& directory : ChildrenOf(DirectoryOf(job_id))) {
-    if (auto artifact = ArtifactIn(directory))
-      found.push_back({*std::move(artifact), ModifiedAt(directory / kArtifactList)});
-  }
-  std::ranges::sort(found, std::greater(),
-                    [](const Stored& one) { return ParseCheckpointName(one.artifact.name()); });
-  return found;
-}
-
-std::optional<std::pair<CheckpointId, absl::Time>> FileStore::NewestWhole(
-    const std::string& job_id) const {
-  std::vector<Artifact> artifacts;
-  for (Stored& stored : List(job_id)) artifacts.push_back(std::move(stored.artifact));
-  const std::vector<Artifact> parts = NewestWholeParts(artifacts);
-  if (parts.empty()) return std::nullopt;
-  return std::pair(ParsePartName(parts[0].name())->id,
-                   ModifiedAt(PathOf(parts[0]) / kArtifactList));
-}
-
-// Workers begin a checkpoint only when all of them have ended the one before.
-void FileStore::DropParts(const std::string& job_id, const CheckpointPart& arrived) {
-  const auto whole = NewestWhole(job_id);
-  for (const auto& [artifact, begun] : List(job_id)) {
-    const std::optional<CheckpointPart> part = ParsePartName(artifact.name());
-    if (!part.has_value() || part->id >= arrived.id) continue;
-    const bool is_newest_whole =
-        !part->is_unconfirmed && whole.has_value() && part->id == whole->first;
-    const bool is_outdated = whole.has_value() && part->id < whole->first;
-    if (!is_newest_whole && (is_outdated || part->is_unconfirmed == arrived.is_unconfirmed))
-      Discard(PathOf(artifact));
-  }
-}
-
 absl::Status FileStore::LinkInto(const fs::path& copy) {
   MutexLock lock(&mu_);
-  GG_RETURN_IF_ERROR(platform::MakeFolder(copy));
-  for (const char* name : {"secret", "archives", "jobs"}) {
-    GG_ASSIGN_OR_RETURN(const FileTree tree, ListTree(root_, name, Links::kFollow));
-    for (const auto& [path, stamp] : tree) {
-      std::error_code error;
-      if (path.ends_with('/')) {
-        fs::create_directory(copy / path, error);
-      } else {
-        fs::create_hard_link(root_ / path, copy / path, error);
-        if (error) fs::copy_file(root_ / path, copy / path, error);
-      }
-      errno = error.value();
-      // A log may have dropped a segment meanwhile.
-      if (error && errno != ENOENT) return FileError("write", copy / path);
-    }
-  }
-  return absl::OkStatus();
+  return layout_.LinkInto(copy);
+}
+
+uint64_t FileStore::FreeDiskBytes() const {
+  std::error_code unknown;  // It gives the largest numbers.
+  const fs::space_info disk = fs::space(layout_.root, unknown);
+  return BytesLeft(disk.available, std::min<uint64_t>(options_.reserved_bytes, disk.capacity / 10));
 }
 
 FileStore::Usage FileStore::Measure() const {
-  const auto left = [](uint64_t all, uint64_t taken) { return all - std::min(all, taken); };
-  std::error_code unknown;  // It gives the largest numbers.
-  const fs::space_info disk = fs::space(root_, unknown);
-  const uint64_t stored = BytesBelow(root_);
-  const uint64_t reserved = std::min<uint64_t>(options_.reserved_bytes, disk.capacity / 10);
-  return {stored, std::min(left(options_.max_bytes, stored), left(disk.available, reserved))};
+  const uint64_t stored = BytesLeft(BytesBelow(layout_.root), BytesBelow(packed_.directory()));
+  return {stored, std::min(BytesLeft(options_.max_bytes, stored), FreeDiskBytes())};
 }
 
-absl::Status FileStore::CheckRoom(uint64_t bytes) {
+uint64_t FileStore::DisplacedBytes() const {
+  std::map<std::string, std::vector<Artifact>> stored;  // By job.
+  std::set<std::string> digests;
+  std::vector<Artifact> displaced;
+  uint64_t own_bytes = 0;
+  for (const auto& [digest, offer] : offers_) {
+    if (!stored.contains(offer.job_id())) stored[offer.job_id()] = layout_.List(offer.job_id());
+    for (Artifact& old : DisplacedBy(offer, stored[offer.job_id()])) {
+      if (!digests.insert(DigestOf(old)).second) continue;
+      own_bytes += BytesOf(old);
+      displaced.push_back(std::move(old));
+    }
+  }
+  return own_bytes + disk_blocks_.BytesOnlyOf(displaced);
+}
+
+absl::Status FileStore::CheckRoom(const Artifact& artifact, uint64_t bytes,
+                                  uint64_t displaced_bytes) {
+  // Blocks arrive meanwhile, so they count by their reservations.
+  const uint64_t held = disk_blocks_.HeldBytes();
   uint64_t promised = 0;
   for (const auto& [digest, upload] : uploads_)
-    promised += upload->bytes - std::min(upload->bytes, BytesBelow(upload->staging));
-  if (const uint64_t used = BytesBelow(root_) + promised; used + bytes > options_.max_bytes) {
-    return absl::ResourceExhaustedError(
-        absl::StrCat("the coordinator has no room for ", InMiB(bytes), ": it uses ", InMiB(used),
-                     " of ", InMiB(options_.max_bytes),
-                     "; `ggctl delete` finished jobs, or raise gg-coordinator --files-gib"));
+    promised += BytesLeft(upload->bytes, BytesBelow(upload->staging.own_files()));
+  uint64_t needed = held + promised;
+  for (const fs::path& child : ChildrenOf(layout_.root)) {
+    if (child != layout_.blocks() && child != packed_.directory()) needed += BytesBelow(child);
   }
-  std::error_code error;
-  const fs::space_info disk = fs::space(root_, error);
-  const uint64_t reserved = std::min<uint64_t>(options_.reserved_bytes, disk.capacity / 10);
-  if (error || promised + bytes + reserved <= disk.available) return absl::OkStatus();
+  const std::string no_room = "has no room for " + InMiB(bytes);
+  if (BytesLeft(needed, displaced_bytes) > options_.max_bytes) {
+    const uint64_t whole = std::max(bytes, artifact.listed_bytes());
+    if (whole > options_.max_bytes) {
+      return absl::ResourceExhaustedError(
+          absl::StrCat("the coordinator has no room for ", InMiB(whole),
+                       ", which can never fit into its ", InMiB(options_.max_bytes),
+                       ": raise gg-coordinator --files-gib, or give it --files-bucket"));
+    }
+    return absl::ResourceExhaustedError(absl::StrCat(
+        "the coordinator ", no_room, ": it uses ",
+        InMiB(BytesLeft(needed, bytes + displaced_bytes)), " of ", InMiB(options_.max_bytes),
+        "; `ggctl delete` finished jobs, or raise gg-coordinator --files-gib"));
+  }
+  const uint64_t free_bytes = FreeDiskBytes();
+  promised += BytesLeft(held, BytesBelow(layout_.blocks()));
+  if (promised <= free_bytes) return absl::OkStatus();
   return absl::ResourceExhaustedError(
-      absl::StrCat("the coordinator's disk has no room for ", InMiB(bytes), ": ",
-                   InMiB(disk.available), " are free, and it reserves ", InMiB(reserved),
-                   "; `ggctl delete` finished jobs, or mount a bucket on the workers"));
+      absl::StrCat("the coordinator's disk ", no_room, ": it can spare ",
+                   InMiB(BytesLeft(free_bytes + bytes, promised)),
+                   "; `ggctl delete` finished jobs, or give gg-coordinator --files-bucket"));
 }
 
-void FileStore::DropUploads(absl::Duration idle, const std::string& but_not) {
-  for (const fs::path& staging : ChildrenOf(root_ / "incoming")) {
-    if (staging.filename() == but_not || absl::Now() - ModifiedAt(staging) < idle) continue;
-    uploads_.erase(staging.filename());
-    Discard(staging);
+absl::Status FileStore::MakeRoom(const Artifact& artifact, uint64_t bytes) {
+  Discard(OutdatedParts(layout_.List(artifact.job_id()), artifact));
+  if (IsListed(artifact) && bucket_blocks_ != nullptr) return absl::OkStatus();
+  if (CheckRoom(artifact, bytes, 0).ok()) return absl::OkStatus();
+  layout_.StagingOf(artifact).Touch();
+  DropUploads(kTransferIdle);
+  packed_.Drop(kTransferIdle);
+  for (const fs::path& job : ChildrenOf(layout_.jobs()))
+    Discard(OlderCheckpoints(layout_.List(job.filename()), ""));
+  if (CheckRoom(artifact, bytes, DisplacedBytes()).ok()) return absl::OkStatus();
+  DropPins(absl::ZeroDuration());  // A save matters more than the download of an older one.
+  return CheckRoom(artifact, bytes, DisplacedBytes());
+}
+
+void FileStore::Discard(const ArtifactDirectory& directory) {
+  const std::optional<Artifact> artifact = directory.ReadArtifact();
+  uploads_.erase(directory.path.filename());
+  offers_.erase(directory.path.filename());
+  directory.Remove();
+  if (!artifact.has_value() || !IsListed(*artifact) || layout_.Of(*artifact).Has(*artifact)) return;
+  packed_.Of(*artifact).Remove();
+  if (bucket_blocks_ != nullptr) bucket_blocks_->Release(*artifact);
+  disk_blocks_.Release(*artifact);
+  disk_blocks_.DeleteReleased(SIZE_MAX).IgnoreError();
+}
+
+void FileStore::Discard(const std::vector<Artifact>& stored) {
+  for (const Artifact& artifact : stored) Discard(layout_.Of(artifact));
+}
+
+void FileStore::DropUploads(absl::Duration idle) {
+  for (const ArtifactDirectory& staging : DirectoriesIn(layout_.incoming())) {
+    if (staging.Idle() >= idle) Discard(staging);
   }
 }
 
-void FileStore::DropCheckpoints(const std::string& job_id, const std::string& spared) {
-  std::map<uint32_t, int> count;  // by training
-  for (const auto& [artifact, begun] : List(job_id)) {
-    if (ParseCheckpointName(artifact.name()).has_value() && artifact.name() != spared &&
-        ++count[artifact.training()] > 1)
-      Discard(PathOf(artifact));
-  }
+void FileStore::DropPins(absl::Duration idle, const std::string& job_id) {
+  if (bucket_blocks_ != nullptr) bucket_blocks_->Unpin(idle, job_id);
+  disk_blocks_.Unpin(idle, job_id);
+  disk_blocks_.DeleteReleased(SIZE_MAX).IgnoreError();
 }
 
 absl::StatusOr<std::shared_ptr<FileStore::Upload>> FileStore::FindOrBegin(
     const Artifact& artifact) {
   const std::string digest = DigestOf(artifact);
-  const fs::path staging = root_ / "incoming" / digest;
+  const ArtifactDirectory staging = layout_.StagingOf(artifact);
   MutexLock lock(&mu_);
-  Touch(staging);
+  staging.Touch();
   if (const auto known = uploads_.find(digest); known != uploads_.end()) return known->second;
-  if (Has(artifact)) {
-    Touch(PathOf(artifact));  // an archive is about to get a job
-    return nullptr;
+  if (offers_.contains(digest)) return nullptr;
+  if (const std::optional<Artifact> stored = layout_.Of(artifact).ReadArtifact()) {
+    // An archive's name says what it holds. Jobs share it, so nobody may replace it.
+    const bool is_same = DigestOf(*stored) == digest || artifact.job_id().empty();
+    layout_.Of(artifact).Touch();  // An archive is about to get a job.
+    if (is_same && (!IsListed(*stored) || BlocksHolding(*stored).ok())) return nullptr;
   }
-  const uint64_t missing = BytesOf(artifact) - std::min(BytesOf(artifact), BytesBelow(staging));
-  if (uploads_.size() >= kMaxOpenTransfers) DropUploads(kTransferIdle, digest);
+  if (uploads_.size() >= kMaxOpenTransfers) DropUploads(kTransferIdle);
   if (uploads_.size() >= kMaxOpenTransfers) return absl::UnavailableError("too many uploads");
-  if (const auto part = ParsePartName(artifact.name())) DropParts(artifact.job_id(), *part);
-  if (!CheckRoom(missing).ok()) {
-    DropUploads(kTransferIdle, digest);
-    for (const fs::path& job : ChildrenOf(root_ / "jobs")) DropCheckpoints(job.filename(), "");
-    GG_RETURN_IF_ERROR(CheckRoom(missing));
-  }
-  if (!ArtifactIn(staging).has_value()) {
-    GG_RETURN_IF_ERROR(platform::MakeFolder(staging));
-    GG_RETURN_IF_ERROR(platform::WriteFile(staging / kArtifactList, artifact.SerializeAsString()));
-  }
-  return uploads_[digest] = std::make_shared<Upload>(artifact, staging);
+  auto upload = std::make_shared<Upload>(artifact, staging);
+  uploads_[digest] = upload;
+  // What a listed artifact needs is known only when its list has arrived.
+  absl::Status status =
+      IsListed(artifact)
+          ? absl::OkStatus()
+          : MakeRoom(artifact, BytesLeft(upload->bytes, BytesBelow(staging.own_files())));
+  if (status.ok() && !staging.Has(artifact)) status = staging.WriteArtifact(artifact);
+  if (status.ok()) return upload;
+  uploads_.erase(digest);
+  return status;
 }
 
-absl::Status FileStore::Commit(const Artifact& artifact, const fs::path& staging) {
-  const fs::path path = PathOf(artifact);
-  GG_RETURN_IF_ERROR(platform::SyncFolder(staging / "files"));
-  GG_RETURN_IF_ERROR(platform::MakeFolder(path.parent_path()));
-  Discard(path);
-  if (std::rename(staging.c_str(), path.c_str()) != 0) return FileError("write", path);
-  GG_RETURN_IF_ERROR(platform::SyncFolder(path.parent_path()));
-  served_.insert(artifact.job_id());
+absl::Status FileStore::ReserveBlocks(const Artifact& artifact, const UploadingJob& job) {
+  const ArtifactDirectory staging = layout_.StagingOf(artifact);
+  GG_ASSIGN_OR_RETURN(const FileList list, staging.ReadList(artifact));
+  BlockStore& blocks = bucket_blocks_ != nullptr ? *bucket_blocks_ : disk_blocks_;
+  GG_RETURN_IF_ERROR(
+      staging.WriteKeys(blocks.Reserve(artifact, DistinctBlocksOf(list), job.resumed_job)));
+  for (const auto& [digest, earlier] : std::map(offers_)) {
+    if (AreSuccessiveUploads(earlier, artifact) &&
+        layout_.StagingOf(earlier).Idle() >= kGivenUpIdle)
+      Discard(layout_.StagingOf(earlier));
+  }
+  offers_[DigestOf(artifact)] = artifact;
+  return MakeRoom(artifact, blocks.BytesOnlyOf({artifact}));
+}
 
+absl::Status FileStore::Commit(const Artifact& artifact, const UploadingJob& job) {
+  const ArtifactDirectory staging = layout_.StagingOf(artifact);
+  const ArtifactDirectory place = layout_.Of(artifact);
+  GG_RETURN_IF_ERROR(platform::SyncFolder(staging.own_files()));
+  GG_RETURN_IF_ERROR(platform::MakeFolder(place.path.parent_path()));
+  place.Has(artifact) ? place.Remove() : Discard(place);
+  if (std::rename(staging.path.c_str(), place.path.c_str()) != 0)
+    return FileError("write", place.path);
+  offers_.erase(DigestOf(artifact));
+  GG_RETURN_IF_ERROR(platform::SyncFolder(place.path.parent_path()));
+  if (artifact.job_id().empty()) return absl::OkStatus();
+
+  const std::vector<Artifact> stored = layout_.List(artifact.job_id());
   // A job that went back writes lower numbers, so the latest need not be the highest.
   if (ParseCheckpointName(artifact.name()).has_value())
-    DropCheckpoints(artifact.job_id(), artifact.name());
-  if (const auto part = ParsePartName(artifact.name())) DropParts(artifact.job_id(), *part);
+    Discard(OlderCheckpoints(stored, artifact.name()));
+  Discard(OutdatedParts(stored, artifact));
+  if (!job.has_heir && IsWholeIn(artifact, stored) && Measure().stored_bytes > options_.max_bytes)
+    Discard(DisplacedBy(artifact, stored));
   return absl::OkStatus();
 }
 
-absl::StatusOr<gossipgrad::v1::PutChunkResponse> FileStore::Put(const Artifact& artifact,
-                                                                uint64_t offset,
-                                                                absl::string_view data) {
+absl::StatusOr<v1::PutChunkResponse> FileStore::CommitIfWhole(const Artifact& artifact,
+                                                              const UploadingJob& job) {
+  v1::PutChunkResponse response;
+  const absl::StatusOr<BlockStore*> blocks = BlocksHolding(artifact);
+  if (!blocks.ok()) {
+    // It is packed, or an archive of its name is stored in another form.
+    response.set_complete(!IsListed(artifact) || (artifact.job_id().empty() &&
+                                                  layout_.Of(artifact).ReadArtifact().has_value()));
+    return response.complete() ? absl::StatusOr<v1::PutChunkResponse>(response) : blocks.status();
+  }
+  GG_ASSIGN_OR_RETURN(const std::vector<std::string> missing, (*blocks)->FindMissing(artifact));
+  response.mutable_missing()->Assign(missing.begin(), missing.end());
+  if (!missing.empty()) return response;
+  if (*blocks != &disk_blocks_ && !layout_.Of(artifact).Has(artifact)) {
+    const absl::StatusOr<v1::BucketRecord> record =
+        layout_.StagingOf(artifact).ReadRecord(artifact);
+    if (!record.ok())
+      return absl::UnavailableError(record.status().message());  // Another call has ended it.
+    const std::string bytes = record->SerializeAsString();
+    GG_RETURN_IF_ERROR(options_.bucket->Write(record->keys().record_key(),
+                                              Mac(secret_, {"record", bytes}) + bytes));
+  }
+  MutexLock lock(&mu_);
+  if (offers_.contains(DigestOf(artifact))) GG_RETURN_IF_ERROR(WithoutRetry(Commit(artifact, job)));
+  response.set_complete(layout_.Of(artifact).Has(artifact));
+  return response;
+}
+
+absl::StatusOr<v1::PutChunkResponse> FileStore::Put(const Artifact& artifact, uint64_t offset,
+                                                    absl::string_view data,
+                                                    const UploadingJob& job) {
   GG_RETURN_IF_ERROR(CheckArtifact(artifact));
   GG_ASSIGN_OR_RETURN(const std::shared_ptr<Upload> upload, FindOrBegin(artifact));
-  gossipgrad::v1::PutChunkResponse response;
-  response.set_complete(true);
-  if (upload == nullptr) return response;
-  MutexLock own(&upload->mu);
-  if (upload->ended) return absl::UnavailableError("another call has ended this upload");
-  absl::Status status = upload->writer.Write(offset, data);
-  response.set_offset(upload->writer.offset());
-  response.set_complete(upload->writer.complete());
-  if (status.ok() && !response.complete()) return response;
-  upload->ended = true;
-  MutexLock lock(&mu_);
-  if (status.ok()) status = Commit(artifact, upload->staging);
-  uploads_.erase(upload->staging.filename());
-  Discard(upload->staging);
-  if (status.ok()) return response;
-  // The client would begin again, for ever.
-  return absl::IsUnavailable(status) ? absl::UnknownError(status.message()) : status;
+  if (upload != nullptr) {
+    MutexLock own(&upload->mu);
+    if (upload->ended) return absl::UnavailableError("another call has ended this upload");
+    absl::Status status = upload->writer.Write(offset, data);
+    if (status.ok() && !upload->writer.complete()) {
+      v1::PutChunkResponse response;
+      response.set_offset(upload->writer.offset());
+      return response;
+    }
+    upload->ended = true;
+    MutexLock lock(&mu_);
+    uploads_.erase(upload->staging.path.filename());
+    served_.insert(artifact.job_id());
+    if (status.ok())
+      status = IsListed(artifact) ? ReserveBlocks(artifact, job) : Commit(artifact, job);
+    if (!status.ok()) Discard(upload->staging);
+    GG_RETURN_IF_ERROR(WithoutRetry(status));
+  }
+  GG_ASSIGN_OR_RETURN(v1::PutChunkResponse response, CommitIfWhole(artifact, job));
+  response.set_offset(BytesOf(artifact));
+  return response;
 }
 
 absl::StatusOr<std::string> FileStore::Get(const Artifact& artifact, uint64_t offset,
@@ -291,40 +353,138 @@ absl::StatusOr<std::string> FileStore::Get(const Artifact& artifact, uint64_t of
     if (const auto open = downloads_.extract(digest)) {
       reader = open.mapped().reader;
     } else {
-      if (!Has(artifact))
+      ArtifactDirectory place = layout_.Of(artifact);
+      if (!place.Has(artifact)) place = packed_.Of(place.ReadArtifact().value_or(Artifact()));
+      if (!place.Has(artifact))
         return absl::NotFoundError(artifact.name() + " is no longer at the coordinator");
-      std::vector<std::string> paths;
-      for (const Artifact::File& file : artifact.files())
-        paths.push_back(PathOf(artifact) / "files" / file.name());
-      GG_ASSIGN_OR_RETURN(ArtifactReader opened, ArtifactReader::Open(paths));
+      GG_ASSIGN_OR_RETURN(ArtifactReader opened, OpenOwnFiles(artifact, place.own_files()));
       reader = std::make_shared<const ArtifactReader>(std::move(opened));
     }
-    if (downloads_.size() < kMaxOpenTransfers) downloads_[digest] = {reader, RealClock().Now()};
+    if (IsListed(artifact)) {
+      GG_ASSIGN_OR_RETURN(BlockStore* const blocks, BlocksHolding(artifact));
+      blocks->Pin(artifact);
+    } else if (downloads_.size() < kMaxOpenTransfers) {
+      downloads_[digest] = {reader, RealClock().Now()};
+    }
   }
   return reader->Read(offset, max_bytes);
 }
 
-void FileStore::Collect(const std::set<std::string>& used) {
+absl::StatusOr<std::vector<std::string>> FileStore::Locate(const Artifact& artifact, ObjectUse use,
+                                                           const std::vector<std::string>& hashes) {
+  GG_RETURN_IF_ERROR(CheckArtifact(artifact));
+  if (hashes.size() > kMaxLocatedBlocks)
+    return absl::InvalidArgumentError("too many blocks in one call");
+  GG_ASSIGN_OR_RETURN(BlockStore* const blocks, BlocksHolding(artifact));
+  use == ObjectUse::kRead ? blocks->Pin(artifact) : layout_.StagingOf(artifact).Touch();
+  return blocks->Sign(artifact, use, hashes);
+}
+
+absl::Status FileStore::MoveBlock(const v1::MoveBlockRequest& request,
+                                  v1::MoveBlockResponse& response) {
+  GG_ASSIGN_OR_RETURN(const DiskStorage::Grant grant, disk_.Verify(request.url(), absl::Now()));
+  if (grant.use == ObjectUse::kRead)
+    return disk_.ReadChunk(grant.key, request.offset(),
+                           std::min(request.max_bytes(), kMaxChunkBytes), *response.mutable_data());
+  const auto check = [&](const std::string& path) -> absl::Status {
+    GG_ASSIGN_OR_RETURN(const std::string hash, HashOfBlockFile(path));
+    return hash == HashInKey(grant.key)
+               ? absl::OkStatus()
+               : absl::DataLossError("a block has arrived corrupt: checksum mismatch");
+  };
+  const absl::StatusOr<bool> is_complete =
+      disk_.WriteChunk(grant, request.offset(), request.data(), check);
+  response.set_complete(is_complete.value_or(false));
+  return WithoutRetry(is_complete.status());
+}
+
+absl::StatusOr<Artifact> FileStore::Packed(const Artifact& artifact) {
+  if (!IsListed(artifact)) return artifact;
+  if (!layout_.Of(artifact).Has(artifact))
+    return absl::UnavailableError(artifact.name() + " has just been replaced");
+  GG_ASSIGN_OR_RETURN(BlockStore* const blocks, BlocksHolding(artifact));
+  return packed_.FindOrPack(artifact, *blocks, FreeDiskBytes());
+}
+
+absl::Status FileStore::Collect(const std::set<std::string>& used) {
+  {
+    MutexLock lock(&mu_);
+    std::erase_if(downloads_, [](const auto& open) {
+      return RealClock().Now() - open.second.used > kTransferIdle;
+    });
+    DropUploads(options_.keep_unused);
+    DropPins(kTransferIdle);
+    packed_.Drop(options_.keep_unused);
+    for (const ArtifactDirectory& archive : DirectoriesIn(layout_.OfJob(""))) {
+      if (!used.contains(archive.path.filename()) && archive.Idle() >= options_.keep_unused)
+        Discard(archive);
+    }
+    for (const ArtifactDirectory& job : DirectoriesIn(layout_.jobs())) {
+      const std::string id = job.path.filename();
+      // A coordinator that was started with the wrong store must not delete every model.
+      const bool is_over =
+          used_.contains(id) ||
+          std::min(job.Idle(), absl::Now() - options_.restored) >= options_.keep_unknown;
+      if (used.contains(id) || !is_over) continue;
+      for (const auto& [digest, offer] : std::map(offers_)) {
+        if (offer.job_id() == id) Discard(layout_.StagingOf(offer));
+      }
+      Discard(layout_.List(id));
+      DropPins(kTransferIdle, id);
+      job.Remove();
+      logs_.Forget(id);
+    }
+    used_ = used;
+    used_.merge(std::exchange(served_, {}));  // A job may begin and be deleted between two calls.
+  }
+  return bucket_blocks_ == nullptr ? absl::OkStatus()
+                                   : bucket_blocks_->DeleteReleased(kDeletionsPerCollection);
+}
+
+absl::StatusOr<bool> FileStore::Adopt(const v1::BucketRecord& record) {
+  const Artifact& artifact = record.artifact();
+  const ArtifactDirectory place = layout_.Of(artifact);
   MutexLock lock(&mu_);
-  std::erase_if(downloads_, [](const auto& open) {
-    return RealClock().Now() - open.second.used > kTransferIdle;
-  });
-  DropUploads(options_.keep_unused, "");
-  for (const fs::path& archive : ChildrenOf(DirectoryOf(""))) {
-    if (!used.contains(archive.filename()) &&
-        absl::Now() - ModifiedAt(archive) >= options_.keep_unused)
-      Discard(archive);
+  const bool is_outdated = place.ReadArtifact().has_value() &&
+                           place.Begun() >= absl::FromUnixNanos(record.begun_nanos());
+  if (is_outdated || offers_.contains(DigestOf(artifact)) || uploads_.contains(DigestOf(artifact)))
+    return false;
+  GG_RETURN_IF_ERROR(layout_.StagingOf(artifact).WriteRecord(record));
+  bucket_blocks_->Hold(artifact, record.keys());
+  GG_RETURN_IF_ERROR(Commit(artifact, {.resumed_job = "", .has_heir = true}));
+  return true;
+}
+
+absl::StatusOr<std::set<std::string>> FileStore::Reconcile() {
+  const absl::Duration age = knows_all_keys_ ? options_.keep_strays : absl::InfiniteDuration();
+  GG_ASSIGN_OR_RETURN(std::vector<StoredObject> strays, disk_blocks_.FindStrays());
+  disk_blocks_.ReleaseStrays(strays, age);
+  std::set<std::string> jobs;
+  if (bucket_blocks_ == nullptr) return jobs;
+  GG_ASSIGN_OR_RETURN(strays, bucket_blocks_->FindStrays());
+  std::set<std::string> stray_keys;
+  for (const StoredObject& stray : strays) stray_keys.insert(stray.key);
+  const auto is_stored = [&](const BlockKeys::Block& block) {
+    return stray_keys.contains(block.key()) || bucket_blocks_->HasStored(block.key());
+  };
+  std::vector<v1::BucketRecord> records;
+  for (const StoredObject& stray : strays) {
+    if (!BlockStore::IsRecordKey(stray.key)) continue;
+    std::string data;
+    GG_RETURN_IF_ERROR(options_.bucket->Read(stray.key, stray.bytes, data));
+    const std::string bytes(absl::ClippedSubstr(data, kMacBytes));
+    v1::BucketRecord record;
+    if (SameMac(data.substr(0, kMacBytes), Mac(secret_, {"record", bytes})) &&
+        record.ParseFromString(bytes) && std::ranges::all_of(record.keys().blocks(), is_stored))
+      records.push_back(std::move(record));
   }
-  for (const fs::path& job : ChildrenOf(root_ / "jobs")) {
-    // A coordinator that was started with the wrong store must not delete every model.
-    const bool is_over =
-        used_.contains(job.filename()) || absl::Now() - ModifiedAt(job) >= options_.keep_unknown;
-    if (used.contains(job.filename()) || !is_over) continue;
-    Discard(job);
-    logs_.Forget(job.filename());
+  std::ranges::sort(records, {}, &v1::BucketRecord::begun_nanos);
+  for (const v1::BucketRecord& record : records) {
+    GG_ASSIGN_OR_RETURN(const bool is_new, Adopt(record));
+    if (is_new) jobs.insert(record.artifact().job_id());
   }
-  used_ = used;
-  used_.merge(std::exchange(served_, {}));  // A job may begin and be deleted between two calls.
+  bucket_blocks_->ReleaseStrays(strays, age);
+  return jobs;
 }
 
 }  // namespace gg

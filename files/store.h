@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The artifacts that a coordinator keeps, in a directory (docs/formats/store.md#files). It knows
-// nothing of rights.
+// The artifacts that a coordinator keeps (docs/formats/store.md#files). Their lists are in a directory,
+// and their blocks there or in a bucket. It knows nothing of rights.
 // Thread-safety: thread-safe. Calls wait for the disk, so the coordinator's loop makes none but
 // TokenOf.
-// Errors: as in artifact.h.
+// Errors: as in artifact.h and storage/object_storage.h.
 #ifndef GOSSIPGRAD_FILES_STORE_H_
 #define GOSSIPGRAD_FILES_STORE_H_
 
@@ -23,17 +23,30 @@
 #include "absl/time/time.h"
 #include "core/sync.h"
 #include "files/artifact.h"
+#include "files/block_store.h"
 #include "files/job_logs.h"
+#include "files/packed_copies.h"
+#include "files/storage/disk_storage.h"
+#include "files/store_layout.h"
 
 namespace gg {
 
 struct FileStoreOptions {
   std::string directory;
-  uint64_t max_bytes = 0;
+  uint64_t max_bytes = 0;  // On the disk. What an upload will displace does not count meanwhile.
   // Of the disk, left for the job store; a tenth of a small disk.
   uint64_t reserved_bytes = uint64_t{1} << 30;
   absl::Duration keep_unknown = absl::Hours(24 * 7);  // files of a job that this process never knew
-  absl::Duration keep_unused = absl::Hours(1);  // archives without a job, and abandoned uploads
+  absl::Duration keep_unused = absl::Hours(1);   // archives without a job, and abandoned uploads
+  absl::Duration keep_strays = absl::Hours(24);  // blocks of ours that no list names
+  absl::Time restored = absl::InfinitePast();    // from a snapshot; keep_unknown begins no earlier
+  std::shared_ptr<ObjectStorage> bucket = nullptr;  // for new blocks; null: they go to the disk
+};
+
+// What the store must know of an upload's job.
+struct UploadingJob {
+  std::string resumed_job;  // Its blocks need not be sent again.
+  bool has_heir = false;    // Another job may still resume from this one's checkpoint.
 };
 
 class FileStore {
@@ -43,37 +56,45 @@ class FileStore {
   // FileAccess.token. The same after a restart.
   std::string TokenOf(const std::string& job_id) const;
 
-  // Once complete, it replaces the artifact of its name. Two checkpoints of each training stay.
+  // Takes a chunk of the artifact's own files. Once they and all listed blocks are there, it replaces
+  // the artifact of its name, and deletes what retention.h allows.
   absl::StatusOr<gossipgrad::v1::PutChunkResponse> Put(const Artifact& artifact, uint64_t offset,
-                                                       absl::string_view data);
+                                                       absl::string_view data,
+                                                       const UploadingJob& job = {});
   // kNotFound: it has been deleted or replaced, and its last reader has paused for long.
   absl::StatusOr<std::string> Get(const Artifact& artifact, uint64_t offset, uint64_t max_bytes);
+  // Returns a signed URL for each block, and keeps the transfer's files for a while longer.
+  absl::StatusOr<std::vector<std::string>> Locate(const Artifact& artifact, ObjectUse use,
+                                                  const std::vector<std::string>& hashes);
+  // Serves such a URL of the disk.
+  absl::Status MoveBlock(const gossipgrad::v1::MoveBlockRequest& request,
+                         gossipgrad::v1::MoveBlockResponse& response);
+  // Returns a stored artifact in the form that release 0.4 can Get.
+  absl::StatusOr<Artifact> Packed(const Artifact& artifact);
 
-  struct Stored {
-    Artifact artifact;
-    absl::Time begun;  // its upload
-  };
-  // Checkpoints first, the newest first. "" lists the archives.
-  std::vector<Stored> List(const std::string& job_id) const;
+  const StoreLayout& layout() const { return layout_; }
+  JobLogs& logs() { return logs_; }
 
-  // Returns the newest whole checkpoint of a DDP program, with the time of its first part.
-  std::optional<std::pair<CheckpointId, absl::Time>> NewestWhole(const std::string& job_id) const;
   // Returns the bytes that another upload may have, if no checkpoint makes way for it.
-  uint64_t Room() { return Measure().room_bytes; }
+  uint64_t Room() const { return bucket_blocks_ == nullptr ? Measure().room_bytes : UINT64_MAX; }
   struct Usage {
     uint64_t stored_bytes = 0;
     uint64_t room_bytes = 0;
   };
-  // Walks the whole directory.
+  // Walks the whole directory. The bucket does not count.
   Usage Measure() const;
-  JobLogs& logs() { return logs_; }
-  const std::filesystem::path& directory() const { return root_; }
+  // Returns null without a bucket.
+  const BlockStore* bucket_blocks() const { return bucket_blocks_.get(); }
 
   // Fills `copy` with hard links to all complete files, as they are at one moment.
   absl::Status LinkInto(const std::filesystem::path& copy);
 
-  // Deletes what belongs to none of these job ids and archive names.
-  void Collect(const std::set<std::string>& used);
+  // Only one thread may call the rest.
+  // Deletes what belongs to none of these job ids and archive names. An error is the bucket's.
+  absl::Status Collect(const std::set<std::string>& used);
+  // Lists all blocks. It takes in the artifacts that only the bucket knows, as after a restore, and
+  // gives the strays to Collect. Returns the ids of those artifacts' jobs.
+  absl::StatusOr<std::set<std::string>> Reconcile();
 
  private:
   struct Upload;
@@ -83,31 +104,48 @@ class FileStore {
   };
 
   FileStore(FileStoreOptions options, std::string secret);
-  std::filesystem::path DirectoryOf(const std::string& job_id) const;
-  std::filesystem::path PathOf(const Artifact& artifact) const;
-  bool Has(const Artifact& artifact) const;
+  void HoldBlocksIn(const std::filesystem::path& parent) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  absl::StatusOr<BlockStore*> BlocksHolding(const Artifact& artifact);
+
+  // Returns null if the artifact's own files are there.
   absl::StatusOr<std::shared_ptr<Upload>> FindOrBegin(const Artifact& artifact);
-  absl::Status CheckRoom(uint64_t bytes) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
-  void DropUploads(absl::Duration idle, const std::string& but_not)
+  absl::Status ReserveBlocks(const Artifact& artifact, const UploadingJob& job)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
-  // Keeps the newest of each training, and `spared`.
-  void DropCheckpoints(const std::string& job_id, const std::string& spared)
+  absl::StatusOr<gossipgrad::v1::PutChunkResponse> CommitIfWhole(const Artifact& artifact,
+                                                                 const UploadingJob& job);
+  absl::Status Commit(const Artifact& artifact, const UploadingJob& job)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
-  // Deletes the parts that can no longer belong to the newest whole checkpoint, or to an unconfirmed
-  // save after it.
-  void DropParts(const std::string& job_id, const CheckpointPart& arrived)
+  absl::StatusOr<bool> Adopt(const gossipgrad::v1::BucketRecord& record);
+
+  uint64_t FreeDiskBytes() const;
+  uint64_t DisplacedBytes() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  // The upload of `artifact` is counted already, and needs `bytes`.
+  absl::Status CheckRoom(const Artifact& artifact, uint64_t bytes, uint64_t displaced_bytes)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
-  absl::Status Commit(const Artifact& artifact, const std::filesystem::path& staging)
+  absl::Status MakeRoom(const Artifact& artifact, uint64_t bytes)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+
+  void Discard(const ArtifactDirectory& directory) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  void Discard(const std::vector<Artifact>& stored) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  void DropUploads(absl::Duration idle) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  void DropPins(absl::Duration idle, const std::string& job_id = "")
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
 
   const FileStoreOptions options_;
-  const std::filesystem::path root_;
+  const StoreLayout layout_;
   const std::string secret_;
-  JobLogs logs_{root_ / "jobs"};
+  JobLogs logs_{layout_.jobs()};
+  PackedCopies packed_{layout_};
+  DiskStorage disk_{layout_.blocks(), secret_};
+  BlockStore disk_blocks_{disk_, "", /*has_records=*/false};
+  std::unique_ptr<BlockStore> bucket_blocks_;
+  bool knows_all_keys_ = true;  // Otherwise, what looks like a stray may be needed.
 
   Mutex mu_;  // also held while directories are moved or deleted
-  std::map<std::string, std::shared_ptr<Upload>> uploads_ ABSL_GUARDED_BY(mu_);  // by digest
-  // Likewise. Open files outlast their deletion, so a slow download can finish.
+  // These three are by digest. An upload becomes an offer when its list has arrived.
+  std::map<std::string, std::shared_ptr<Upload>> uploads_ ABSL_GUARDED_BY(mu_);
+  std::map<std::string, Artifact> offers_ ABSL_GUARDED_BY(mu_);
+  // Open files outlast their deletion, so a slow download can finish.
   std::map<std::string, Download> downloads_ ABSL_GUARDED_BY(mu_);
   std::set<std::string> used_ ABSL_GUARDED_BY(mu_);    // at the last Collect
   std::set<std::string> served_ ABSL_GUARDED_BY(mu_);  // The jobs with an upload since then.

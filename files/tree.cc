@@ -86,6 +86,28 @@ std::vector<fs::path> ChildrenOf(const fs::path& directory) {
   return children;
 }
 
+std::string PortableTargetOf(const fs::path& link, const fs::path& root) {
+  std::error_code no_link;
+  const fs::path target = fs::read_symlink(link, no_link);
+  const bool is_within =
+      target.is_absolute() && !fs::relative(target, root, no_link).string().starts_with("..");
+  return is_within ? fs::proximate(target, link.parent_path(), no_link) : target;
+}
+
+void SetModified(const fs::path& path, int64_t nanos) {
+  const timespec time = absl::ToTimespec(absl::FromUnixNanos(nanos));
+  const timespec both[] = {time, time};
+  // A slash at the end would follow a link.
+  utimensat(AT_FDCWD, (path.has_filename() ? path : path.parent_path()).c_str(), both,
+            AT_SYMLINK_NOFOLLOW);
+}
+
+uint64_t FreeBytesAt(const fs::path& path) {
+  std::error_code unknown;
+  const fs::space_info disk = fs::space(path, unknown);
+  return unknown || disk.capacity == 0 ? UINT64_MAX : disk.available;
+}
+
 // Linux grants a read lease only on a file without writers. A writer that comes while it is held
 // sends a signal, for which this chooses one that is ignored.
 bool IsBeingWritten(const fs::path& file) {

@@ -41,6 +41,14 @@ FileTree WrittenSince(const FileTree& earlier, FileTree tree);
 // Returns nothing for a directory that cannot be read.
 std::vector<std::filesystem::path> ChildrenOf(const std::filesystem::path& directory);
 
+// Returns what a link points to, or "". The copy of `root` will lie elsewhere, so a target within it
+// is made relative.
+std::string PortableTargetOf(const std::filesystem::path& link, const std::filesystem::path& root);
+// Sets the modification time, that of a link itself too.
+void SetModified(const std::filesystem::path& path, int64_t nanos);
+// Returns the bytes that this process may still write to the disk of `path`.
+uint64_t FreeBytesAt(const std::filesystem::path& path);
+
 // Returns whether a process has the file open for writing. It is false if the system does not say.
 bool IsBeingWritten(const std::filesystem::path& file);
 

@@ -28,6 +28,8 @@ constexpr MethodRule kRules[] = {
     {"/gossipgrad.v1.FileService/PutChunk", Role::kSubmit, false, true},
     {"/gossipgrad.v1.FileService/GetChunk", Role::kSubmit, false, true},
     {"/gossipgrad.v1.FileService/ListArtifacts", Role::kSubmit, false, true},
+    {"/gossipgrad.v1.FileService/LocateBlocks", Role::kSubmit, false, true},
+    {"/gossipgrad.v1.FileService/MoveBlock", Role::kSubmit, false, true},
     {"/gossipgrad.v1.FileService/GetLog", Role::kObserve, false},
     {"/gossipgrad.v1.FileService/SnapshotFiles", Role::kAdmin, false},
     {"/gossipgrad.v1.JoinService/Revoke", Role::kAdmin, true},

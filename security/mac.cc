@@ -2,10 +2,9 @@
 #include "security/mac.h"
 
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
-#include <openssl/hmac.h>
 
 #include "absl/strings/str_cat.h"
+#include "security/sha256.h"
 
 namespace gg {
 
@@ -16,13 +15,7 @@ std::string JoinWithLengths(std::initializer_list<absl::string_view> texts) {
 }
 
 std::string Mac(absl::string_view key, std::initializer_list<absl::string_view> texts) {
-  const std::string message = JoinWithLengths(texts);
-  std::string mac(kMacBytes, '\0');
-  unsigned int size = kMacBytes;
-  HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()),
-       reinterpret_cast<const unsigned char*>(message.data()), message.size(),
-       reinterpret_cast<unsigned char*>(mac.data()), &size);
-  return mac;
+  return HmacSha256(key, JoinWithLengths(texts));
 }
 
 bool SameMac(absl::string_view a, absl::string_view b) {

@@ -2,6 +2,7 @@
 #include "security/sha256.h"
 
 #include <openssl/evp.h>
+#include <openssl/hmac.h>
 #include <openssl/rand.h>
 #include "absl/strings/escaping.h"
 
@@ -29,6 +30,21 @@ std::string Sha256Of(absl::string_view bytes) {
   Sha256 hash;
   hash.Add(bytes);
   return hash.Finish();
+}
+
+std::string HmacSha256(absl::string_view key, absl::string_view message) {
+  std::string mac(32, '\0');
+  HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()),
+       reinterpret_cast<const unsigned char*>(message.data()), message.size(),
+       reinterpret_cast<unsigned char*>(mac.data()), nullptr);
+  return mac;
+}
+
+std::string Md5Of(absl::string_view bytes) {
+  std::string digest(16, '\0');
+  auto* const out = reinterpret_cast<unsigned char*>(digest.data());
+  return EVP_Digest(bytes.data(), bytes.size(), out, nullptr, EVP_md5(), nullptr) == 1 ? digest
+                                                                                       : "";
 }
 
 absl::StatusOr<std::string> NewSecret() {

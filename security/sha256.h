@@ -25,6 +25,10 @@ class Sha256 {
 
 std::string Sha256Of(absl::string_view bytes);
 
+// These two return raw bytes, for protocols that prescribe them. MD5 is empty where the system forbids it.
+std::string HmacSha256(absl::string_view key, absl::string_view message);
+std::string Md5Of(absl::string_view bytes);
+
 // 32 bytes that nobody can guess. kInternal: the system has no entropy.
 absl::StatusOr<std::string> NewSecret();
 

@@ -35,7 +35,7 @@ def measure(parameters: int) -> str:
         box.await_log(r"written.* bytes=\d{10}")
         began = time.time()
         box.run("rm large")
-        rented.until(lambda: cloud.server.largest_file() > 3e8, "a third of the upload")
+        rented.until(lambda: cloud.server.stored_bytes() > 3e8, "a third of the upload")
         cloud.restart_coordinator()
         box.await_log("uploaded.*checkpoint-000002")
         ended = time.time()

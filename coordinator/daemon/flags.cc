@@ -65,6 +65,14 @@ absl::Status UseStateDirectory(const CLI::App& app, const std::string& advertise
   return Annotate(parsed.status(), "--advertise-host");
 }
 
+absl::Status CheckBucket(const Flags& flags) {
+  const bool keeps_files = !flags.store.empty() && flags.store != ":memory:" && flags.files_gib > 0;
+  if (flags.files_bucket.empty() || keeps_files) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "--files-bucket needs --state-dir or --store, and --files-gib above 0: logs and the lists of "
+      "files stay on the disk");
+}
+
 Leave UsageError(const absl::Status& why) {
   return {kExitUsage, absl::StrCat("gg-coordinator: ", why.message(), "\n")};
 }
@@ -102,6 +110,11 @@ std::variant<Flags, Leave> ParseFlags(int argc, const char* const* argv) {
                  "store; 0 = keep none")
       ->check(CLI::Range(0.0, 1e6))
       ->capture_default_str();
+  app.add_option("--files-bucket", flags.files_bucket,
+                 "s3://BUCKET[/PREFIX]: keep those files in an S3-compatible bucket, where "
+                 "--files-gib does not apply; the key, "
+                 "region and server come from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION "
+                 "and AWS_ENDPOINT_URL, or ~/.aws");
   app.add_option("--port-file", flags.port_file,
                  "file to write the listening addresses to, as JSON, once serving");
   app.add_option("--lease-seconds", flags.lease_seconds,
@@ -154,7 +167,7 @@ std::variant<Flags, Leave> ParseFlags(int argc, const char* const* argv) {
   const absl::StatusOr<LogLevel> parsed_level = ParseLogLevel(level);
   for (const absl::Status& status :
        {RefuseEmptyValues(app), UseStateDirectory(app, advertised, flags), parsed_format.status(),
-        parsed_level.status(), CheckListen(flags), CheckTimes(flags)}) {
+        parsed_level.status(), CheckListen(flags), CheckTimes(flags), CheckBucket(flags)}) {
     if (!status.ok()) return UsageError(status);
   }
   flags.log_format = *parsed_format;

@@ -37,6 +37,7 @@ struct Flags {
   std::string state_dir;  // sets `store` and `tls`; "" = none
   HostPort advertised;    // with that
   double files_gib = 100;
+  std::string files_bucket;  // s3://BUCKET/PREFIX; "" = none
   double lease_seconds = 3;
   double heartbeat_seconds = 0.5;
   double settle_seconds = 2;

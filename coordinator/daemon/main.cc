@@ -27,6 +27,7 @@
 #include "core/fail_points.h"
 #include "core/status.h"
 #include "files/backup.h"
+#include "files/storage/s3_bucket.h"
 #include "files/store.h"
 #include "platform/end_signals.h"
 #include "platform/file_limit.h"
@@ -73,15 +74,36 @@ absl::StatusOr<std::string> PrepareDisk(const Flags& flags, Logger& log) {
   return ca;
 }
 
-// Jobs can run without.
-std::shared_ptr<FileStore> OpenFiles(const Flags& flags, Logger& log) {
+// A cluster that has used its bucket starts without it too, since its running jobs need the coordinator.
+absl::Status TryBucket(FileStore& files, Logger& log) {
+  const BlockStore& bucket = *files.bucket_blocks();
+  absl::Status status = bucket.Probe();
+  if (!status.ok() && bucket.HeldBytes() == 0) return status;
+  // After a restore, no job may start from a checkpoint that the bucket has since replaced.
+  if (status.ok()) status = files.Reconcile().status();
+  if (!status.ok()) log.Warning(Annotate(status, "--files-bucket").message());
+  log.Info("keeping files in a bucket", {{"bucket", bucket.storage().name()}});
+  return absl::OkStatus();
+}
+
+// Jobs can run without files, so only a bucket that cannot be used is an error.
+absl::StatusOr<std::shared_ptr<FileStore>> OpenFiles(const Flags& flags, absl::Time restored,
+                                                     Logger& log) {
   if (flags.store.empty() || flags.store == ":memory:" || !(flags.files_gib > 0)) return nullptr;
-  auto files = FileStore::Open({.directory = flags.store + ".files",
-                                .max_bytes = static_cast<uint64_t>(flags.files_gib * (1 << 30)),
-                                .keep_unknown = absl::Hours(24 * flags.keep_finished_days)});
-  if (files.ok()) return *std::move(files);
-  log.Warning(Annotate(files.status(), "no files are kept").message());
-  return nullptr;
+  FileStoreOptions options{.directory = flags.store + ".files",
+                           .max_bytes = static_cast<uint64_t>(flags.files_gib * (1 << 30)),
+                           .keep_unknown = absl::Hours(24 * flags.keep_finished_days),
+                           .restored = restored};
+  if (!flags.files_bucket.empty()) {
+    GG_ASSIGN_OR_RETURN(options.bucket, OpenBucket(flags.files_bucket));
+  }
+  auto files = FileStore::Open(options);
+  if (!files.ok()) {
+    log.Warning(Annotate(files.status(), "no files are kept").message());
+    return nullptr;
+  }
+  if (options.bucket != nullptr) GG_RETURN_IF_ERROR(TryBucket(**files, log));
+  return *std::move(files);
 }
 
 // Returns the signal that ends the process.
@@ -122,11 +144,12 @@ size_t WorkersThatFit(size_t wanted) {
   return std::min<size_t>(wanted, files.rlim_cur - std::min(kOtherFiles, files.rlim_cur / 2));
 }
 
-ServerOptions MakeServerOptions(const Flags& flags, Logger& log) {
+absl::StatusOr<ServerOptions> MakeServerOptions(const Flags& flags, Logger& log) {
   ServerOptions options;
   options.listen = flags.listen;
   options.advertised = flags.advertised;
-  options.loop.files = OpenFiles(flags, log);
+  options.loop.cluster.restored = RestoreTimeOf(flags.store);
+  GG_ASSIGN_OR_RETURN(options.loop.files, OpenFiles(flags, options.loop.cluster.restored, log));
   options.loop.cluster.keeps_files = options.loop.files != nullptr;
   if (flags.store != ":memory:") options.loop.store_path = flags.store;
   options.loop.worker_reports = std::make_shared<WorkerReports>(flags.relayed_workers, RealClock());
@@ -219,7 +242,12 @@ int Serve(const Flags& flags) {
     log->Error(store.status().message());
     return kExitStore;
   }
-  ServerOptions options = MakeServerOptions(flags, *log);
+  absl::StatusOr<ServerOptions> made = MakeServerOptions(flags, *log);
+  if (!made.ok()) {
+    log->Error(Annotate(made.status(), "--files-bucket").message());
+    return absl::IsInvalidArgument(made.status()) ? kExitUsage : kExitStore;
+  }
+  ServerOptions options = *std::move(made);
   options.ca_directory = *ca;
   if (const absl::Status secured = Secure(flags, *log, &options); !secured.ok()) {
     log->Error(Annotate(secured, "--tls").message());

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "coordinator/service/file_service.h"
 
+#include <algorithm>
 #include <functional>
 #include <future>
 #include <set>
@@ -20,7 +21,13 @@ namespace {
 
 namespace v1 = gossipgrad::v1;
 
-constexpr int kMaxFileCalls = 32;  // each has a thread and a chunk
+constexpr int kMaxFileCalls = 128;  // each has a thread and a chunk
+constexpr uint64_t kBytesOfAllChunks = 24 << 20;
+constexpr uint64_t kMaxBlockChunkBytes = 1 << 20;  // gRPC's window grows by no more in a round trip
+constexpr absl::Duration kPeerMemory = absl::Seconds(2);
+constexpr absl::Duration kReconcileInterval = absl::Hours(1);
+constexpr absl::Duration kReconcileRetry = absl::Seconds(10);
+constexpr absl::Duration kBucketWarningInterval = absl::Minutes(10);
 constexpr absl::Duration kCollectInterval = absl::Seconds(2);
 
 // `query` must own what it uses, since it may run after the timeout.
@@ -40,6 +47,8 @@ struct JobFileFacts {
   absl::Time closes;  // to its workers
   bool has_failed;    // its model may still come
   uint64_t min_view;  // A save of an earlier start must not replace one of a later start.
+  bool is_starting;
+  bool has_heir;
 };
 
 absl::StatusOr<JobFileFacts> FileFactsOf(CoordinatorLoop& loop, const std::string& job_id) {
@@ -51,9 +60,16 @@ absl::StatusOr<JobFileFacts> FileFactsOf(CoordinatorLoop& loop, const std::strin
         const absl::Duration grace = absl::Hours(job->state == JobState::kFailed ? 1 : 0);
         const uint64_t saved_view =
             job->checkpoints.empty() ? 0 : IdOf(job->checkpoints.back().name).view;
-        return JobFileFacts{job->spec.script.archive, job->spec.checkpoint.resume_job,
+        const bool has_heir = std::ranges::any_of(state.jobs, [&](const auto& other) {
+          return !IsFinal(other.second.state) && other.second.spec.checkpoint.resume_job == job_id;
+        });
+        return JobFileFacts{job->spec.script.archive,
+                            job->spec.checkpoint.resume_job,
                             IsFinal(job->state) ? job->finished + grace : absl::InfiniteFuture(),
-                            job->state == JobState::kFailed, std::max(job->first_view, saved_view)};
+                            job->state == JobState::kFailed,
+                            std::max(job->first_view, saved_view),
+                            job->state == JobState::kStarting,
+                            has_heir};
       });
 }
 
@@ -85,9 +101,25 @@ void FileServiceImpl::Start() {
   collector_ = std::thread([this] { CollectUntilEnd(); });
 }
 
+void FileServiceImpl::Collect() {
+  const absl::StatusOr<std::set<std::string>> used = NamesInUse(*loop_);
+  if (!used.ok()) return;
+  absl::Status status = store_->Collect(*used);
+  if (RealClock().Now() >= next_reconciliation_) {
+    const absl::StatusOr<std::set<std::string>> changed = store_->Reconcile();
+    for (const std::string& id : changed.value_or(std::set<std::string>())) PublishUploads(id);
+    next_reconciliation_ =
+        RealClock().Now() + (changed.ok() ? kReconcileInterval : kReconcileRetry);
+    status.Update(changed.status());
+  }
+  if (status.ok() || RealClock().Now() < next_warning_) return;
+  next_warning_ = RealClock().Now() + kBucketWarningInterval;
+  loop_->options().log(true, Annotate(status, "old files cannot be deleted yet").message());
+}
+
 void FileServiceImpl::CollectUntilEnd() {
   for (;;) {
-    if (const auto used = NamesInUse(*loop_); used.ok()) store_->Collect(*used);
+    Collect();
     MutexLock lock(&monitor_.mu);
     if (RealClock().Await(
             monitor_, [this]() ABSL_NO_THREAD_SAFETY_ANALYSIS { return ending_; },
@@ -99,47 +131,51 @@ void FileServiceImpl::CollectUntilEnd() {
 void FileServiceImpl::PublishUploads(const std::string& job_id) {
   MutexLock lock(&monitor_.mu);
   input::CheckpointsUploaded listed{job_id, {}};
-  for (const auto& [artifact, begun] : store_->List(job_id)) {
-    if (ParseCheckpointName(artifact.name()).has_value()) listed.uploads[artifact.name()] = begun;
+  const StoreLayout& layout = store_->layout();
+  const std::vector<Artifact> stored = layout.List(job_id);
+  for (const Artifact& artifact : stored) {
+    if (ParseCheckpointName(artifact.name()).has_value())
+      listed.uploads[artifact.name()] = layout.Of(artifact).Begun();
   }
-  if (const auto whole = store_->NewestWhole(job_id))
-    listed.uploads[NameOf(whole->first)] = whole->second;
-  if (!listed.uploads.empty()) loop_->Post(std::move(listed));
+  if (const std::vector<Artifact> whole = NewestWholeParts(stored); !whole.empty())
+    listed.uploads[NameOf(ParsePartName(whole[0].name())->id)] = layout.Of(whole[0]).Begun();
+  if (!job_id.empty() && !stored.empty()) loop_->Post(std::move(listed));
 }
 
-grpc::Status FileServiceImpl::Serve(const grpc::ServerContext& context,
-                                    const v1::FileAccess& access, const Artifact& artifact, Use use,
-                                    absl::FunctionRef<absl::Status()> work) {
-  const auto authorize = [&]() -> absl::Status {
-    if (store_ == nullptr) return absl::FailedPreconditionError(kKeepsNoFiles);
-    const bool is_archive = artifact.job_id().empty();
-    if (access.job_id().empty()) {
-      // Only a connection without TLS has no certificate.
-      const absl::StatusOr<Certificate> caller = CallerOf(*context.auth_context());
-      const bool is_user = caller.ok() ? caller->Has(Role::kSubmit) || caller->Has(Role::kAdmin)
-                                       : absl::IsUnauthenticated(caller.status());
-      if (is_user && (use != Use::kWrite || is_archive)) return absl::OkStatus();
-    } else {
-      // Workers may share a certificate, so only the token says whose job it is.
-      GG_ASSIGN_OR_RETURN(const JobFileFacts own, FileFactsOf(*loop_, access.job_id()));
-      const bool is_input =
-          is_archive ? artifact.name() == own.archive
-                     : artifact.job_id() == own.resume_job && artifact.name() != kModelArtifact;
-      const bool delivers_model =
-          own.has_failed &&
-          (artifact.name().empty() || (use == Use::kWrite && artifact.name() == kModelArtifact));
-      const std::optional<CheckpointPart> part = ParsePartName(artifact.name());
-      const bool is_stale = use == Use::kWrite && part.has_value() && part->id.view < own.min_view;
-      if (SameMac(access.token(), store_->TokenOf(access.job_id())) && !is_stale &&
-          (RealClock().Now() < own.closes || delivers_model) &&
-          (artifact.job_id() == access.job_id() || (is_input && use != Use::kWrite)))
-        return absl::OkStatus();
+absl::StatusOr<UploadingJob> FileServiceImpl::Authorize(const grpc::ServerContext& context,
+                                                        const v1::FileAccess& access,
+                                                        const Artifact& artifact, Use use) {
+  const bool is_archive = artifact.job_id().empty();
+  if (access.job_id().empty()) {
+    // Only a connection without TLS has no certificate.
+    const absl::StatusOr<Certificate> caller = CallerOf(*context.auth_context());
+    const bool is_user = caller.ok() ? caller->Has(Role::kSubmit) || caller->Has(Role::kAdmin)
+                                     : absl::IsUnauthenticated(caller.status());
+    if (is_user && (use != Use::kWrite || is_archive)) return UploadingJob();
+  } else {
+    // Workers may share a certificate, so only the token says whose job it is.
+    GG_ASSIGN_OR_RETURN(const JobFileFacts own, FileFactsOf(*loop_, access.job_id()));
+    const bool is_input = is_archive ? artifact.name() == own.archive
+                                     : artifact.job_id() == own.resume_job && !IsOutput(artifact);
+    const bool delivers_model =
+        own.has_failed && (artifact.name().empty() || (use == Use::kWrite && IsOutput(artifact)));
+    const std::optional<CheckpointPart> part = ParsePartName(artifact.name());
+    const bool is_stale = use == Use::kWrite && part.has_value() && part->id.view < own.min_view;
+    if (SameMac(access.token(), store_->TokenOf(access.job_id())) && !is_stale &&
+        (RealClock().Now() < own.closes || delivers_model) &&
+        (artifact.job_id() == access.job_id() || (is_input && use != Use::kWrite))) {
+      if (own.is_starting && use == Use::kRead && !artifact.name().empty())
+        loop_->Post(input::DownloadAdvanced{access.job_id()});
+      return UploadingJob{own.resume_job, own.has_heir};
     }
-    return absl::PermissionDeniedError("this needs a worker of that job, before the job has ended");
-  };
-  absl::Status status =
-      ++calls_ > kMaxFileCalls ? absl::UnavailableError("too many transfers") : authorize();
-  if (status.ok()) status = work();
+  }
+  return absl::PermissionDeniedError("this needs a worker of that job, before the job has ended");
+}
+
+grpc::Status FileServiceImpl::Serve(absl::FunctionRef<absl::Status()> work) {
+  if (store_ == nullptr) return ToGrpc(absl::FailedPreconditionError(kKeepsNoFiles));
+  const absl::Status status =
+      ++calls_ > kMaxFileCalls ? absl::UnavailableError("too many transfers") : work();
   --calls_;
   return ToGrpc(status);
 }
@@ -148,8 +184,10 @@ grpc::Status FileServiceImpl::PutChunk(grpc::ServerContext* context,
                                        const v1::PutChunkRequest* request,
                                        v1::PutChunkResponse* response) {
   const Artifact& artifact = request->artifact();
-  return Serve(*context, request->access(), artifact, Use::kWrite, [&]() -> absl::Status {
-    GG_ASSIGN_OR_RETURN(*response, store_->Put(artifact, request->offset(), request->data()));
+  return Serve([&]() -> absl::Status {
+    GG_ASSIGN_OR_RETURN(const UploadingJob job,
+                        Authorize(*context, request->access(), artifact, Use::kWrite));
+    GG_ASSIGN_OR_RETURN(*response, store_->Put(artifact, request->offset(), request->data(), job));
     if (response->complete()) PublishUploads(artifact.job_id());
     return absl::OkStatus();
   });
@@ -158,26 +196,61 @@ grpc::Status FileServiceImpl::PutChunk(grpc::ServerContext* context,
 grpc::Status FileServiceImpl::GetChunk(grpc::ServerContext* context,
                                        const v1::GetChunkRequest* request,
                                        v1::GetChunkResponse* response) {
-  return Serve(*context, request->access(), request->artifact(), Use::kRead, [&]() -> absl::Status {
+  return Serve([&]() -> absl::Status {
+    GG_RETURN_IF_ERROR(
+        Authorize(*context, request->access(), request->artifact(), Use::kRead).status());
     GG_ASSIGN_OR_RETURN(*response->mutable_data(),
                         store_->Get(request->artifact(), request->offset(), request->max_bytes()));
     return absl::OkStatus();
   });
 }
 
+grpc::Status FileServiceImpl::LocateBlocks(grpc::ServerContext* context,
+                                           const v1::LocateBlocksRequest* request,
+                                           v1::LocateBlocksResponse* response) {
+  const Use use = request->writes() ? Use::kWrite : Use::kRead;
+  return Serve([&]() -> absl::Status {
+    GG_RETURN_IF_ERROR(Authorize(*context, request->access(), request->artifact(), use).status());
+    const std::vector<std::string> hashes(request->hashes().begin(), request->hashes().end());
+    GG_ASSIGN_OR_RETURN(const std::vector<std::string> urls,
+                        store_->Locate(request->artifact(), use, hashes));
+    response->mutable_urls()->Assign(urls.begin(), urls.end());
+    return absl::OkStatus();
+  });
+}
+
+uint64_t FileServiceImpl::ChunkBytesFor(const std::string& peer) {
+  MutexLock lock(&peers_mu_);
+  const absl::Time now = RealClock().Now();
+  peers_[peer] = now;
+  std::erase_if(peers_, [now](const auto& entry) { return now - entry.second > kPeerMemory; });
+  return std::min(kMaxBlockChunkBytes, kBytesOfAllChunks / peers_.size());
+}
+
+// The signed URL is the caller's right.
+grpc::Status FileServiceImpl::MoveBlock(grpc::ServerContext* context,
+                                        const v1::MoveBlockRequest* request,
+                                        v1::MoveBlockResponse* response) {
+  response->set_max_bytes(ChunkBytesFor(context->peer()));
+  return Serve([&] { return store_->MoveBlock(*request, *response); });
+}
+
 grpc::Status FileServiceImpl::ListArtifacts(grpc::ServerContext* context,
                                             const v1::ListArtifactsRequest* request,
                                             v1::ListArtifactsResponse* response) {
-  Artifact any;
-  any.set_job_id(request->job_id());
-  return Serve(*context, request->access(), any, Use::kRead, [&]() -> absl::Status {
+  Artifact wanted;
+  wanted.set_job_id(request->job_id());
+  return Serve([&]() -> absl::Status {
+    GG_RETURN_IF_ERROR(Authorize(*context, request->access(), wanted, Use::kRead).status());
     GG_ASSIGN_OR_RETURN(const JobFileFacts job, FileFactsOf(*loop_, request->job_id()));
     if (request->wants_room()) response->set_room_bytes(store_->Room());
-    for (FileStore::Stored& own : store_->List(request->job_id()))
-      *response->add_artifacts() = std::move(own.artifact);
-    for (FileStore::Stored& archive : store_->List("")) {
-      if (archive.artifact.name() == job.archive)
-        *response->add_artifacts() = std::move(archive.artifact);
+    std::vector<Artifact> stored = store_->layout().List(request->job_id());
+    for (Artifact& archive : store_->layout().List("")) {
+      if (archive.name() == job.archive) stored.push_back(std::move(archive));
+    }
+    for (const Artifact& artifact : stored) {
+      GG_ASSIGN_OR_RETURN(*response->add_artifacts(),
+                          request->takes_lists() ? artifact : store_->Packed(artifact));
     }
     return absl::OkStatus();
   });
@@ -214,6 +287,9 @@ grpc::Status FileServiceImpl::SnapshotFiles(grpc::ServerContext* /*context*/,
                                 : absl::CancelledError("the client disconnected");
   });
   is_backing_up_ = false;
+  v1::GetChunkResponse last;
+  last.set_omitted(OmittedFromBackup(store_));
+  if (status.ok() && !last.omitted().empty()) writer->Write(last);
   return ToGrpc(status);
 }
 

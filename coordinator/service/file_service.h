@@ -8,6 +8,8 @@
 #define GOSSIPGRAD_COORDINATOR_SERVICE_FILE_SERVICE_H_
 
 #include <atomic>
+#include <map>
+#include <set>
 #include <string>
 #include <thread>
 #include <utility>
@@ -42,6 +44,12 @@ class FileServiceImpl final : public gossipgrad::v1::FileService::Service {
   grpc::Status ListArtifacts(grpc::ServerContext* context,
                              const gossipgrad::v1::ListArtifactsRequest* request,
                              gossipgrad::v1::ListArtifactsResponse* response) override;
+  grpc::Status LocateBlocks(grpc::ServerContext* context,
+                            const gossipgrad::v1::LocateBlocksRequest* request,
+                            gossipgrad::v1::LocateBlocksResponse* response) override;
+  grpc::Status MoveBlock(grpc::ServerContext* context,
+                         const gossipgrad::v1::MoveBlockRequest* request,
+                         gossipgrad::v1::MoveBlockResponse* response) override;
   grpc::Status GetLog(grpc::ServerContext* context, const gossipgrad::v1::GetLogRequest* request,
                       gossipgrad::v1::GetLogResponse* response) override;
   grpc::Status SnapshotFiles(grpc::ServerContext* context,
@@ -49,11 +57,17 @@ class FileServiceImpl final : public gossipgrad::v1::FileService::Service {
                              grpc::ServerWriter<gossipgrad::v1::GetChunkResponse>* writer) override;
 
  private:
-  enum class Use { kRead, kWrite };
+  using Use = ObjectUse;
 
-  grpc::Status Serve(const grpc::ServerContext& context, const gossipgrad::v1::FileAccess& access,
-                     const Artifact& artifact, Use use, absl::FunctionRef<absl::Status()> work);
+  // Returns what the store needs to know of the caller's job.
+  absl::StatusOr<UploadingJob> Authorize(const grpc::ServerContext& context,
+                                         const gossipgrad::v1::FileAccess& access,
+                                         const Artifact& artifact, Use use);
+  grpc::Status Serve(absl::FunctionRef<absl::Status()> work);
+  // Shares the memory for chunks among the connections that move blocks.
+  uint64_t ChunkBytesFor(const std::string& peer);
   void PublishUploads(const std::string& job_id);
+  void Collect();
   void CollectUntilEnd();
 
   CoordinatorLoop* const loop_;
@@ -63,6 +77,11 @@ class FileServiceImpl final : public gossipgrad::v1::FileService::Service {
   std::atomic<int> calls_ = 0;
   Monitor monitor_;  // also orders what is published
   bool ending_ ABSL_GUARDED_BY(monitor_.mu) = false;
+  Mutex peers_mu_;
+  std::map<std::string, absl::Time> peers_
+      ABSL_GUARDED_BY(peers_mu_);                          // when each last moved a block
+  absl::Time next_reconciliation_ = absl::InfinitePast();  // these two are Collect's
+  absl::Time next_warning_ = absl::InfinitePast();
   std::thread collector_;
 };
 

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "coordinator/service/metrics/worker_reports.h"
+#include "coordinator/service/revocation_file.h"
 #include "coordinator/service/wire.h"
 #include "coordinator/state/members/revocation.h"
 #include "core/status.h"
@@ -93,6 +94,14 @@ absl::Status CoordinatorLoop::Open() {
     Apply(event, &state_);
     return absl::OkStatus();
   }));
+  GG_ASSIGN_OR_RETURN(const std::set<std::string> revoked, ReadRevocations(options_.store_path));
+  for (const std::string& subject : revoked) {
+    if (state_.revoked.contains(subject)) continue;
+    const Event again = event::Revoked{subject, /*undo=*/false};
+    GG_RETURN_IF_ERROR(Persist({again}, /*at_once=*/true));
+    Apply(again, &state_);
+    options_.log(false, subject + " stays revoked, although the restored store is older");
+  }
   const absl::Time now = Advance(clock_->Now());
   while (!Handle(input::Recovered{}, now).events.empty()) {
   }
@@ -241,6 +250,9 @@ bool CoordinatorLoop::IsRevoked(const std::string& subject) const {
 }
 
 void CoordinatorLoop::PublishRevoked() {
+  if (const absl::Status copied = WriteRevocations(options_.store_path, state_.revoked);
+      !copied.ok())
+    options_.log(true, Annotate(copied, "the copy of the revocations is out of date").message());
   MutexLock lock(&ready_mu_);
   revoked_ = state_.revoked;
 }

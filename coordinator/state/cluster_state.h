@@ -29,6 +29,7 @@ struct ClusterOptions {
   absl::Duration progress_interval =
       absl::Milliseconds(200);  // between two changes of a job's progress
   absl::Duration finished_ttl = absl::Hours(24 * 7);
+  absl::Time restored = absl::InfinitePast();  // from a snapshot; finished_ttl begins no earlier
   // After a restart of the coordinator the workers of running jobs have so long to come back: they look for it with growing pauses.
   absl::Duration comeback = absl::Seconds(30);
   size_t finished_max = 200;

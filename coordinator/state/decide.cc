@@ -238,6 +238,12 @@ struct Decider {
     return decision;
   }
 
+  Decision operator()(const input::DownloadAdvanced& in) const {
+    Decision decision;
+    decision.events.emplace_back(event::DownloadSeen{in.job_id, now});
+    return decision;
+  }
+
   Decision operator()(const input::WorkerLeaving& in) const {
     const Worker* worker = Live(state, in.from);
     return worker == nullptr ? Decision{} : Leave(state, *worker, in.reason, now);

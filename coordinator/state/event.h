@@ -383,6 +383,11 @@ struct UploadsListed {
   std::map<std::string, absl::Time> uploads;
   friend bool operator==(const UploadsListed&, const UploadsListed&) = default;
 };
+struct DownloadSeen {
+  std::string job_id;
+  absl::Time time;
+  friend bool operator==(const DownloadSeen&, const DownloadSeen&) = default;
+};
 struct ScriptFailed {
   std::string job_id;
   std::string worker_id;
@@ -413,7 +418,7 @@ using Event = std::variant<
     event::DepartureAnnounced, event::TuningWatched, event::ClusterSwept, event::LossGathered,
     event::PathsProbed, event::WorkerReaddressed, event::CheckpointSought, event::UploadsListed,
     event::Revoked, event::ScriptFailed, event::JobHeld, event::FailureCharged,
-    event::RestartWished>;
+    event::RestartWished, event::DownloadSeen>;
 
 bool IsDurable(const Event& event);
 

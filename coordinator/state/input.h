@@ -161,6 +161,10 @@ struct CheckpointsUploaded {
   std::string job_id;
   std::map<std::string, absl::Time> uploads;  // as in Job
 };
+// From the file service: a worker's download for this job has advanced.
+struct DownloadAdvanced {
+  std::string job_id;
+};
 struct WorkerLeaving {
   Speaker from;
   std::string reason;
@@ -191,15 +195,14 @@ struct Recovered {};
 
 namespace gg {
 
-using Input =
-    std::variant<input::SubmitJob, input::CancelJob, input::PauseJob, input::ResumeJob,
-                 input::DeleteJob, input::ScaleJob, input::DrainWorker, input::WorkerRegistered,
-                 input::WorkerHeartbeat, input::WorkerPrepared, input::WorkerProgress,
-                 input::WorkerEpoch, input::WorkerIncident, input::WorkerFinished,
-                 input::WorkerFailed, input::WorkerCheckpointed, input::WorkerOrigin,
-                 input::WorkerLeaving, input::WorkerDeparting, input::WorkerDisconnected,
-                 input::Tick, input::Recovered, input::WorkerProbed, input::WorkerFoundCheckpoint,
-                 input::CheckpointsUploaded, input::Revoke, input::WorkerHolding>;
+using Input = std::variant<
+    input::SubmitJob, input::CancelJob, input::PauseJob, input::ResumeJob, input::DeleteJob,
+    input::ScaleJob, input::DrainWorker, input::WorkerRegistered, input::WorkerHeartbeat,
+    input::WorkerPrepared, input::WorkerProgress, input::WorkerEpoch, input::WorkerIncident,
+    input::WorkerFinished, input::WorkerFailed, input::WorkerCheckpointed, input::WorkerOrigin,
+    input::WorkerLeaving, input::WorkerDeparting, input::WorkerDisconnected, input::Tick,
+    input::Recovered, input::WorkerProbed, input::WorkerFoundCheckpoint, input::CheckpointsUploaded,
+    input::Revoke, input::WorkerHolding, input::DownloadAdvanced>;
 
 }  // namespace gg
 

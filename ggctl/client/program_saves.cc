@@ -1,16 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "ggctl/client/program_saves.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <system_error>
 
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
-#include "files/archive.h"
-#include "files/checkpoint_parts.h"
+#include "files/download.h"
 #include "ggctl/client/transfers.h"
-#include "ggctl/cluster/temp_folder.h"
-#include "platform/file.h"
 
 namespace gg {
 
@@ -27,6 +25,15 @@ std::string UnconfirmedNote(const std::string& job_name) {
       "the coordinator has an unconfirmed last save, which may be incomplete: `ggctl checkpoint "
       "pull ",
       job_name, " --unconfirmed`");
+}
+
+// Returns the newest directory of an earlier pull, if there is one.
+std::vector<std::filesystem::path> LastPullIn(const std::string& directory) {
+  std::vector<std::filesystem::path> pulls = ChildrenOf(directory);
+  std::erase_if(pulls, [](const auto& path) {
+    return !ParseCheckpointName(path.filename().string()).has_value();
+  });
+  return pulls.empty() ? pulls : std::vector{std::ranges::max(pulls)};
 }
 
 std::string WhereSavesStay(const v1::Job& job) {
@@ -76,12 +83,7 @@ absl::Status PullProgramSave(Session& session, const JobClient& client, const v1
   const std::string place = std::filesystem::path(out) / save.name;
   if (std::error_code ignored; std::filesystem::exists(place, ignored))
     return absl::FailedPreconditionError(place + " exists: remove it, or choose another --out");
-  GG_RETURN_IF_ERROR(platform::MakeFolder(out));
-  GG_ASSIGN_OR_RETURN(const auto downloads, TempFolder::Make(out));
-  GG_ASSIGN_OR_RETURN(const auto archives, DownloadParts(files, save.parts, downloads->path()));
-  GG_RETURN_IF_ERROR(platform::MakeFolder(place));
-  for (const std::filesystem::path& archive : archives)
-    GG_RETURN_IF_ERROR(UnpackArchive(archive, place, ArchiveKind::kCopy));
+  GG_RETURN_IF_ERROR(DownloadDirectory(files, save.parts, place, LastPullIn(out)).status());
   if (!save.warning.empty()) session.Warn(save.warning);
   session.PrintLine("Downloaded the program's files to " + place);
   return absl::OkStatus();

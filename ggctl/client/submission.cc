@@ -130,7 +130,9 @@ absl::Status Submission::Upload(const JobSpec& spec, const PackedDirectory& pack
   if (is_dry) return absl::OkStatus();
   FileClientOptions transfer = TransferOptions(session_, client_);
   transfer.may_continue = [this] { return MayContinue(); };
-  return FileClient(transfer).Upload({}, packed.archive);
+  Artifact archive;
+  archive.set_name(packed.sha256);
+  return FileClient(transfer).Upload(archive, packed.archive);
 }
 
 absl::Status Submission::MayContinue() {

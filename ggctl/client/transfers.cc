@@ -10,35 +10,12 @@
 #include "core/clock.h"
 #include "core/status.h"
 #include "files/archive.h"
+#include "files/download.h"
 #include "ggctl/cluster/temp_folder.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/out_file.h"
 
 namespace gg {
-namespace {
-
-// The directory appears whole, or not at all.
-absl::Status DownloadDirectory(FileClient& files, const Artifact& model,
-                               std::vector<Artifact> parts, const std::filesystem::path& place) {
-  std::error_code ignored;
-  if (std::filesystem::exists(place, ignored))
-    return absl::AlreadyExistsError(place.lexically_normal().string() +
-                                    " exists: name a new directory with --out");
-  const std::filesystem::path staging =
-      place.parent_path() / (".pull-" + DigestOf(model).substr(0, 16));
-  parts.push_back(model);
-  for (const Artifact& part : parts) GG_RETURN_IF_ERROR(files.Download(part, staging, part.name()));
-  std::filesystem::create_directory(staging / "files", ignored);
-  absl::Status status;
-  for (const Artifact& part : parts)
-    status.Update(UnpackArchive(staging / part.name(), staging / "files", ArchiveKind::kOutput));
-  if (status.ok() && std::rename((staging / "files").c_str(), place.c_str()) != 0)
-    status = FileError("write", place);
-  std::filesystem::remove_all(staging, ignored);
-  return status;
-}
-
-}  // namespace
 
 FileClientOptions TransferOptions(Session& session, const JobClient& client) {
   // Long enough for a restart of the coordinator.
@@ -51,6 +28,7 @@ FileClientOptions TransferOptions(Session& session, const JobClient& client) {
     session.Hint(absl::StrCat("  ", FormatBytes(static_cast<double>(done)), " of ",
                               FormatBytes(static_cast<double>(bytes))));
   };
+  options.warn = [&session](const absl::Status& why) { session.Warn(std::string(why.message())); };
   return options;
 }
 
@@ -64,9 +42,7 @@ absl::StatusOr<PackedDirectory> PackDirectory(const std::string& directory) {
   const std::string path = temporary->path() + "/archive";
   GG_RETURN_IF_ERROR(PackArchive(directory, packed.selection.paths, path));
   GG_ASSIGN_OR_RETURN(packed.archive, ArtifactReader::Open({path}));
-  Artifact described;
-  GG_RETURN_IF_ERROR(packed.archive.Describe(described, absl::OkStatus));
-  packed.sha256 = described.files(0).sha256();
+  GG_ASSIGN_OR_RETURN(packed.sha256, packed.archive.Hash());
   return packed;
 }
 
@@ -101,14 +77,20 @@ absl::Status PullModel(Session& session, const JobClient& client, const Artifact
                        const std::string& path, const std::vector<Artifact>& shards) {
   const std::filesystem::path place = std::filesystem::path(".") / path;
   FileClient files(TransferOptions(session, client));
+  uint64_t bytes = 0;
   if (model.is_directory()) {
-    GG_RETURN_IF_ERROR(DownloadDirectory(files, model, shards, place));
+    if (std::error_code ignored; std::filesystem::exists(place, ignored))
+      return absl::AlreadyExistsError(place.lexically_normal().string() +
+                                      " exists: name a new directory with --out");
+    std::vector<Artifact> parts = shards;
+    parts.insert(parts.begin(), model);
+    GG_ASSIGN_OR_RETURN(const MergedFiles written, DownloadDirectory(files, parts, place));
+    for (const auto& [name, file] : written) bytes += file.entry.bytes();
   } else {
     GG_RETURN_IF_ERROR(CheckOutFile(path));
-    GG_RETURN_IF_ERROR(files.Download(model, place.parent_path(), place.filename()));
+    GG_RETURN_IF_ERROR(DownloadFiles(files, model, place.parent_path(), place.filename()));
+    bytes = IsListed(model) ? model.listed_bytes() : BytesOf(model);
   }
-  uint64_t bytes = BytesOf(model);
-  for (const Artifact& shard : shards) bytes += BytesOf(shard);
   session.PrintLine(
       absl::StrCat("Wrote ", path, ": the final model, ", FormatBytes(static_cast<double>(bytes))));
   return absl::OkStatus();

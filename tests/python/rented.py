@@ -63,9 +63,9 @@ class Machine:
     def await_log(self, pattern):
         return until(lambda: re.search(pattern, self.log.read_text()), f"{pattern} in {self.log}")
 
-    def largest_file(self):
-        """In bytes."""
-        return int(self.run("find -type f -printf '%s\\n' 2>/dev/null | sort -n | tail -1") or 0)
+    def stored_bytes(self):
+        """Counts all files of the home directory."""
+        return sum(map(int, self.run("find -type f -printf '%s\\n' 2>/dev/null || true").split()))
 
     def power_off(self):
         """Without a word to anybody."""

@@ -154,7 +154,7 @@ def test_a_restart_resumes_on_other_machines(cloud):
     assert resumed_from(cloud, "fixed") == max(checkpoints_in([box], "checkpoint written"))
     assert accuracy(cloud.laptop) > 0.9
     cloud.laptop.run("ggctl delete job spirals && ggctl delete job fixed")
-    until(lambda: not list(cloud.server.home.rglob("*.safetensors")), "the deletion of the files")
+    until(lambda: not list(cloud.server.home.glob("cluster/store.db.files/blocks/j-*")), "the deletion of the files")
 
 
 @pytest.mark.long
@@ -167,8 +167,8 @@ def test_a_gigabyte_goes_up_and_down_through_restarts(cloud):
             for i, process in enumerate((cloud.coordinator, client)):
                 own = re.search(r"RssAnon:\s+(\d+)", Path(f"/proc/{process.pid}/status").read_text())
                 peaks[i] = max(peaks[i], int(own[1]) >> 10 if own else 0)
-            before, last = last, receiver.largest_file()
-            assert not 1e7 < last < before, "the transfer began again"
+            before, last = last, receiver.stored_bytes()
+            assert last > before / 2 or before < 1e8, "the transfer began again"
             return last > size
 
         until(lambda: has(3e8), "a third of the file")

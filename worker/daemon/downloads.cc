@@ -14,6 +14,7 @@
 #include "core/checkpoint_id.h"
 #include "core/status.h"
 #include "files/archive.h"
+#include "files/download.h"
 #include "files/tree.h"
 #include "platform/file.h"
 #include "platform/file_lock.h"
@@ -31,6 +32,15 @@ constexpr char kInstalledMark[] = ".gossipgrad/unpacked";
 constexpr absl::Duration kKeepJobDirectory = absl::Hours(24 * 7);
 constexpr uintmax_t kWantedRoom = uintmax_t{10} << 30;
 constexpr absl::Duration kFileClockTick = absl::Milliseconds(10);
+
+// Another user may have uploaded the archive first, and the coordinator has not seen its bytes.
+absl::Status UnpackVerified(const std::string& archive, const std::string& sha256,
+                            const std::string& directory) {
+  GG_ASSIGN_OR_RETURN(const ArtifactReader reader, ArtifactReader::Open({archive}));
+  GG_ASSIGN_OR_RETURN(const std::string actual, reader.Hash());
+  if (actual != sha256) return absl::DataLossError("the archive is corrupt: SHA-256 mismatch");
+  return UnpackArchive(archive, directory);
+}
 
 CheckpointId NewestIn(const std::string& directory) {
   for (const StoredCheckpoint& checkpoint : ListCheckpoints(directory)) {
@@ -58,8 +68,9 @@ absl::Status InstallArchive(const FileClientOptions& options, const std::string&
   if (archive == artifacts.end())
     return absl::FailedPreconditionError(
         "the coordinator does not have it: submit the job again with --upload");
-  GG_RETURN_IF_ERROR(client.Download(*archive, mark.parent_path(), "archive"));
-  const absl::Status unpacked = UnpackArchive(mark.parent_path() / "archive", directory);
+  GG_RETURN_IF_ERROR(DownloadFiles(client, *archive, mark.parent_path(), "archive"));
+  const absl::Status unpacked =
+      UnpackVerified(mark.parent_path() / "archive", archive->name(), directory);
   fs::remove(mark.parent_path() / "archive", ignored);
   GG_RETURN_IF_ERROR(unpacked);
   GG_RETURN_IF_ERROR(platform::WriteFile(mark, options.coordinator));
@@ -135,7 +146,7 @@ absl::Status FetchCheckpoint(const FileClientOptions& options, const JobSpec& sp
     has_any = true;
     const fs::path place = fs::path(TrainingDirectory(run, artifact.training())) / artifact.name();
     if (NewestIn(chosen.has_value() ? place : place.parent_path()) < *id)
-      status.Update(Annotate(client.Download(artifact, place), artifact.name()));
+      status.Update(Annotate(DownloadFiles(client, artifact, place), artifact.name()));
   }
   return has_any ? status : absl::NotFoundError("it is no longer at the coordinator");
 }

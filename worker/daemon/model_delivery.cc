@@ -7,16 +7,14 @@
 #include <algorithm>
 #include <filesystem>
 
-#include "absl/cleanup/cleanup.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "core/hex.h"
 #include "core/status.h"
-#include "files/archive.h"
 #include "files/tree.h"
 #include "platform/file.h"
-#include "platform/file_lock.h"
 #include "worker/daemon/downloads.h"
 
 namespace gg {
@@ -24,8 +22,23 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// It has the coordinator's address, the token in hexadecimal digits and the path, one a line.
-constexpr char kUndeliveredMark[] = "/.gossipgrad/undelivered";
+// A record has the coordinator's address, the details and the output's path, one a line. The details
+// are the token, the artifact and the skipped files, as hexadecimal words. Release 0.4 wrote only the token.
+constexpr char kUndeliveredMark[] = "undelivered";
+
+std::string RecordOf(const Delivery& delivery) {
+  const std::string& name = delivery.artifact.name();
+  return absl::StrCat(delivery.job_directory, "/.gossipgrad/", kUndeliveredMark,
+                      name == kModelArtifact ? "" : "-" + name);
+}
+
+std::vector<fs::path> RecordsIn(const fs::path& job_directory) {
+  std::vector<fs::path> records = ChildrenOf(job_directory / ".gossipgrad");
+  std::erase_if(records, [](const fs::path& path) {
+    return !path.filename().string().starts_with(kUndeliveredMark) || path.extension() == ".tmp";
+  });
+  return records;
+}
 
 absl::StatusOr<FileTree> TreeOfOutput(const fs::path& output) {
   return ListTree(output.parent_path(), output.filename(), Links::kFollow);
@@ -44,24 +57,28 @@ absl::Status CheckOutputIsWritten(const Delivery& delivery) {
   return absl::NotFoundError("the program has not written it; check spec.model.output");
 }
 
-uint64_t BytesOfOutput(const Delivery& delivery) {
-  return BytesOf(TreeOfOutput(delivery.output).value_or(FileTree()));
-}
-
-absl::StatusOr<ArtifactReader> OpenOutput(const Delivery& delivery, Artifact& artifact,
-                                          absl::FunctionRef<absl::Status()> may_continue) {
+absl::Status UploadOutput(const Delivery& delivery, FileClient& client) {
   const std::string& output = delivery.output;
   std::error_code ignored;
-  artifact.set_name(kModelArtifact);
-  artifact.set_is_directory(fs::is_directory(output, ignored));
-  if (!artifact.is_directory()) {
+  Artifact artifact = delivery.artifact;
+  artifact.set_job_id(delivery.access.job_id());
+  const bool is_model = artifact.name() == kModelArtifact;
+  if (!fs::is_directory(output, ignored) && (is_model || artifact.is_final())) {
+    artifact.clear_shards();
     // A large ONNX model has its weights beside it.
     const bool has_data = platform::FileBytes(output + ".data").ok();
-    return ArtifactReader::Open(has_data ? std::vector{output, output + ".data"}
-                                         : std::vector{output});
+    GG_ASSIGN_OR_RETURN(const ArtifactReader files,
+                        ArtifactReader::Open(has_data ? std::vector{output, output + ".data"}
+                                                      : std::vector{output}));
+    return client.Upload(artifact, files);
   }
-  GG_ASSIGN_OR_RETURN(const FileTree tree, ListOutput(delivery));
-  return PackOutput(delivery, tree, may_continue);
+  artifact.set_is_directory(is_model);
+  GG_ASSIGN_OR_RETURN(FileTree tree, ListOutput(delivery));
+  for (const std::string& path : delivery.skipped) tree.erase(path);
+  GG_ASSIGN_OR_RETURN(
+      const LocalFiles files,
+      LocalFiles::Hash(output, tree, {.may_continue = client.options().may_continue}));
+  return client.Upload(artifact, fs::path(output).filename(), files);
 }
 
 absl::StatusOr<FileTree> ListOutput(const Delivery& delivery) {
@@ -69,45 +86,44 @@ absl::StatusOr<FileTree> ListOutput(const Delivery& delivery) {
   return ListTree(delivery.output, "", Links::kFollow);
 }
 
-absl::StatusOr<ArtifactReader> PackOutput(const Delivery& delivery, const FileTree& tree,
-                                          absl::FunctionRef<absl::Status()> may_continue) {
-  const std::string& output = delivery.output;
-  std::error_code ignored;
-  const fs::path copy =
-      fs::path(delivery.job_directory) / ".gossipgrad/output" / fs::path(output).filename();
-  GG_RETURN_IF_ERROR(platform::MakeFolder(copy.parent_path()));
-  GG_ASSIGN_OR_RETURN(const auto lock, FileLock::Await(copy, may_continue));
-  const absl::Cleanup remove = [&] { fs::remove(copy, ignored); };
-  GG_RETURN_IF_ERROR(platform::CheckWritable(copy, static_cast<int64_t>(BytesOf(tree))));
-  GG_RETURN_IF_ERROR(PackArchive(output, PathsOf(tree), copy, ArchiveKind::kOutput, may_continue));
-  return ArtifactReader::Open({copy});
-}
-
 absl::Status RememberDelivery(const Delivery& delivery, const std::string& coordinator) {
-  return platform::FillFile(
-      delivery.job_directory + kUndeliveredMark, 0600, [&](platform::AppendToFile append) {
-        return append(absl::StrCat(coordinator, "\n",
-                                   absl::BytesToHexString(delivery.access.token()), "\n",
-                                   delivery.output));
-      });
+  std::vector<std::string> details = {delivery.access.token(),
+                                      delivery.artifact.SerializeAsString()};
+  details.insert(details.end(), delivery.skipped.begin(), delivery.skipped.end());
+  for (std::string& word : details) word = absl::BytesToHexString(word);
+  return platform::FillFile(RecordOf(delivery), 0600, [&](platform::AppendToFile append) {
+    return append(
+        absl::StrCat(coordinator, "\n", absl::StrJoin(details, " "), "\n", delivery.output));
+  });
 }
 
 void ForgetDelivery(const Delivery& delivery) {
   std::error_code ignored;
-  fs::remove(delivery.job_directory + kUndeliveredMark, ignored);
+  fs::remove(RecordOf(delivery), ignored);
+}
+
+void ForgetDeliveriesIn(const std::string& job_directory) {
+  std::error_code ignored;
+  for (const fs::path& record : RecordsIn(job_directory)) fs::remove(record, ignored);
 }
 
 std::vector<Delivery> PendingDeliveries(const std::string& job_directories,
                                         const std::string& coordinator) {
   std::vector<Delivery> pending;
   for (const fs::path& directory : ChildrenOf(job_directories)) {
-    const std::string text =
-        platform::ReadFile(directory.string() + kUndeliveredMark, 1 << 16).value_or("");
-    const std::vector<std::string> lines = absl::StrSplit(text, absl::MaxSplits('\n', 2));
-    if (lines.size() != 3 || lines[0] != coordinator) continue;
-    Delivery& delivery = pending.emplace_back(Delivery{{}, lines[2], directory});
-    delivery.access.set_job_id(directory.filename());
-    delivery.access.set_token(BytesFromHex(lines[1]));
+    for (const fs::path& record : RecordsIn(directory)) {
+      const std::string text = platform::ReadFile(record, 2 * kMaxListBytes).value_or("");
+      const std::vector<std::string> lines = absl::StrSplit(text, absl::MaxSplits('\n', 2));
+      if (lines.size() != 3 || lines[0] != coordinator) continue;
+      std::vector<std::string> details = absl::StrSplit(lines[1], ' ');
+      std::ranges::transform(details, details.begin(), BytesFromHex);
+      details.resize(std::max<size_t>(details.size(), 2));
+      Delivery delivery{{}, lines[2], directory, {}, {details.begin() + 2, details.end()}};
+      delivery.access.set_job_id(directory.filename());
+      delivery.access.set_token(details[0]);
+      delivery.artifact.set_name(kModelArtifact);
+      if (delivery.artifact.MergeFromString(details[1])) pending.push_back(std::move(delivery));
+    }
   }
   return pending;
 }

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <memory>
+#include <numeric>
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -19,6 +20,17 @@
 
 namespace gg {
 
+std::string WorkerTransfers::Assignment::ShardName(int of_rank) const {
+  return absl::StrCat(kShardPrefix, restarts, ".", of_rank);
+}
+
+void WorkerTransfers::Assignment::SetShards(const std::vector<int>& ranks) {
+  for (const int other : ranks) {
+    if (rank == 0) artifact.add_shards(ShardName(other));
+    if (rank == other) artifact.set_name(ShardName(other));
+  }
+}
+
 WorkerTransfers::Assignment WorkerTransfers::assignment() {
   MutexLock lock(&mu_);
   return assignment_;
@@ -29,6 +41,12 @@ FileClientOptions WorkerTransfers::ClientFor(const gossipgrad::v1::FileAccess& a
   FileClientOptions client = options_.client;
   client.access = access;
   client.may_continue = std::move(may_continue);
+  client.scratch = options_.job_directories;
+  client.warn = [this, access](const absl::Status& why) {
+    Assignment job = assignment();
+    job.access = access;
+    Warn(job, why);
+  };
   client.yields = [this] {
     MutexLock lock(&mu_);
     has_sent_ = true;
@@ -49,6 +67,10 @@ absl::Status WorkerTransfers::Begin(const gossipgrad::v1::Assign& assign, const 
                                     const MayContinue& may_continue) {
   {
     MutexLock lock(&mu_);
+    assignment_ = {};
+    assignment_.artifact.set_name(kModelArtifact);
+    assignment_.rank = assign.rank();
+    assignment_.restarts = assign.restarts();
     assignment_.access.set_job_id(assign.job_id());
     assignment_.access.set_token(assign.file_token());
     assignment_.view = assign.view().number();
@@ -80,7 +102,7 @@ absl::Status WorkerTransfers::Begin(const gossipgrad::v1::Assign& assign, const 
   }
   const std::string& root = options_.job_directories;
   const FileClientOptions client = ClientFor(assignment().access, may_continue);
-  ForgetDelivery(assignment());
+  ForgetDeliveriesIn(assignment().job_directory);
   CollectJobDirectories(client, root);
   GG_RETURN_IF_ERROR(Annotate(InstallArchive(client, root), "the uploaded directory"));
   options_.log->Info("script unpacked",
@@ -90,17 +112,15 @@ absl::Status WorkerTransfers::Begin(const gossipgrad::v1::Assign& assign, const 
   return platform::MakeFolder(std::filesystem::path(spec.model.output).parent_path());
 }
 
-absl::Status WorkerTransfers::Upload(const gossipgrad::v1::FileAccess& access, Artifact artifact,
-                                     const absl::StatusOr<ArtifactReader>& files,
-                                     MayContinue may_continue) {
-  GG_RETURN_IF_ERROR(files.status());
+absl::Status WorkerTransfers::Upload(const gossipgrad::v1::FileAccess& access,
+                                     const std::string& name, MayContinue may_continue,
+                                     absl::FunctionRef<absl::Status(FileClient&)> upload) {
   const absl::Time began = RealClock().Now();
-  artifact.set_job_id(access.job_id());
-  GG_RETURN_IF_ERROR(
-      FileClient(ClientFor(access, std::move(may_continue))).Upload(artifact, *files));
+  FileClient client(ClientFor(access, std::move(may_continue)));
+  GG_RETURN_IF_ERROR(upload(client));
   options_.log->Info("uploaded",
-                     {{"job", artifact.job_id()},
-                      {"name", artifact.name()},
+                     {{"job", access.job_id()},
+                      {"name", name},
                       {"seconds", absl::StrCat(absl::ToDoubleSeconds(RealClock().Now() - began))}});
   return absl::OkStatus();
 }
@@ -121,56 +141,54 @@ void WorkerTransfers::UploadCheckpoint(const std::string& name, uint32_t trainin
   const Assignment job = assignment();
   // Opened now, since newer checkpoints will delete it.
   const auto files = std::make_shared<absl::StatusOr<ArtifactReader>>(ArtifactReader::Open(paths));
-  uploads_.Post(
-      absl::StrCat(job.access.job_id(), " ", training), [this, job, name, training, files] {
-        Artifact artifact;
-        artifact.set_name(name);
-        artifact.set_training(training);
-        const absl::Status status =
-            Upload(job.access, artifact, *files, [this] { return uploads_.MayContinue(); });
-        if (absl::IsPermissionDenied(status)) return;  // the job has ended
-        if (!has_warned_.exchange(!status.ok()) && !status.ok())
-          Warn(job, Annotate(status, name + " is only on the workers"));
-      });
+  uploads_.Post(absl::StrCat(job.access.job_id(), " ", training),
+                [this, job, name, training, files] {
+                  Artifact artifact;
+                  artifact.set_name(name);
+                  artifact.set_training(training);
+                  artifact.set_job_id(job.access.job_id());
+                  const auto upload = [&](FileClient& client) {
+                    return files->ok() ? client.Upload(artifact, **files) : files->status();
+                  };
+                  const absl::Status status = Upload(
+                      job.access, name, [this] { return uploads_.MayContinue(); }, upload);
+                  if (absl::IsPermissionDenied(status)) return;  // the job has ended
+                  if (!has_warned_.exchange(!status.ok()) && !status.ok())
+                    Warn(job, Annotate(status, name + " is only on the workers"));
+                });
 }
 
 absl::Status WorkerTransfers::UploadModel(const Delivery& delivery,
                                           const MayContinue& may_continue) {
-  Artifact artifact;
-  const absl::StatusOr<ArtifactReader> files = OpenOutput(delivery, artifact, may_continue);
-  return Upload(delivery.access, artifact, files, may_continue);
+  return Upload(delivery.access, delivery.artifact.name(), may_continue,
+                [&](FileClient& client) { return UploadOutput(delivery, client); });
 }
 
-absl::Status WorkerTransfers::UploadShard(const gossipgrad::v1::Assign& assign,
-                                          const GatherTexts& gather,
-                                          const MayContinue& may_continue) {
-  const Assignment job = assignment();
+absl::Status WorkerTransfers::DivideOutput(const GatherTexts& gather, bool has_old_members) {
+  Assignment job = assignment();
   if (job.output.empty()) return absl::OkStatus();
   GG_ASSIGN_OR_RETURN(FileTree own, ListOutput(job));
-  if (HasFileEnding(job.output)) {  // Workers of 0.3.0, which upload only files, would not gather.
-    if (assign.rank() > 0 && !own.empty())
+  if (has_old_members && HasFileEnding(job.output)) {  // They would not gather.
+    if (job.rank > 0 && !own.empty())
       Warn(job, absl::InvalidArgumentError(job.output +
                                            " is named like a file, so only rank 0's is uploaded"));
     return absl::OkStatus();
   }
   GG_ASSIGN_OR_RETURN(const auto lists, gather(absl::StrJoin(PathsOf(own), std::string(1, '\0'))));
-  if (assign.rank() == 0) return absl::OkStatus();
-  GG_ASSIGN_OR_RETURN(own, ListOutput(job));  // Another program may have shared the directory.
-  for (const std::string& list : absl::MakeSpan(lists).first(assign.rank())) {
-    for (const absl::string_view path : absl::StrSplit(list, '\0')) {
-      if (!absl::EndsWith(path, "/")) own.erase(std::string(path));
+  std::set<std::string> taken;
+  std::vector<int> shards;
+  for (int rank = 0; rank < std::ssize(lists); ++rank) {
+    if (rank == job.rank) job.skipped = taken;
+    const size_t before = taken.size();
+    for (const absl::string_view path : absl::StrSplit(lists[rank], '\0', absl::SkipEmpty())) {
+      if (!absl::EndsWith(path, "/")) taken.emplace(path);
     }
+    if (rank > 0 && taken.size() > before) shards.push_back(rank);
   }
-  if (std::ranges::all_of(own, [](const auto& file) { return file.first.ends_with('/'); }))
-    return absl::OkStatus();
-  Artifact shard;
-  shard.set_name(absl::StrCat(kShardPrefix, assign.restarts(), ".", assign.rank()));
-  const absl::Status status =
-      Annotate(Upload(job.access, shard, PackOutput(job, own, may_continue), may_continue),
-               absl::StrCat("this machine's files in ", job.output, " were not uploaded"));
-  if (status.ok()) return status;
-  Warn(job, status);
-  return job.must_deliver ? absl::FailedPreconditionError(status.message()) : absl::OkStatus();
+  job.SetShards(shards);
+  MutexLock lock(&mu_);
+  assignment_ = job;
+  return absl::OkStatus();
 }
 
 bool WorkerTransfers::KeepForLater(const Delivery& delivery) {
@@ -186,9 +204,14 @@ void WorkerTransfers::OnInterrupted() {
   if (IsWrittenByJob(job.final_weights, job.job_directory)) UploadModelLater(job);
 }
 
-void WorkerTransfers::SalvageOutput() {
-  const Assignment job = assignment();
-  if (job.must_deliver && CheckOutputIsWritten(job).ok()) UploadModelLater(job);
+// The members cannot compare their files any more, so each uploads a shard, even an empty one.
+void WorkerTransfers::SalvageOutput(int members) {
+  Assignment job = assignment();
+  std::vector<int> others(members - 1);
+  std::iota(others.begin(), others.end(), 1);
+  job.SetShards(others);
+  if (job.must_deliver && (job.has_shard() || CheckOutputIsWritten(job).ok()))
+    UploadModelLater(job);
 }
 
 void WorkerTransfers::UploadModelLater(const Assignment& job) {
@@ -202,12 +225,14 @@ void WorkerTransfers::UploadModelLater(const Assignment& job) {
 
 absl::Status WorkerTransfers::Finish(bool with_model, const MayContinue& may_continue) {
   Observe({});
-  const Assignment job = assignment();
-  if (with_model && !job.output.empty()) {
-    const absl::Status written = CheckOutputIsWritten(job);
-    const absl::Status status =
-        Annotate(written.ok() ? UploadModel(job, may_continue) : written,
-                 absl::StrCat("the model ", job.output, " was not uploaded"));
+  Assignment job = assignment();
+  job.artifact.set_is_final(true);
+  if ((with_model || job.has_shard()) && !job.output.empty()) {
+    const absl::Status written = with_model ? CheckOutputIsWritten(job) : absl::OkStatus();
+    const absl::Status status = Annotate(
+        written.ok() ? UploadModel(job, may_continue) : written,
+        with_model ? absl::StrCat("the model ", job.output, " was not uploaded")
+                   : absl::StrCat("this machine's files in ", job.output, " were not uploaded"));
     if (!status.ok()) Warn(job, status);
     if (!status.ok() && job.must_deliver) {
       const bool retries = written.ok() && job.owns_output && KeepForLater(job);
@@ -243,15 +268,16 @@ void WorkerTransfers::RetryDeliveries() {
   const auto pending = [this] {
     return PendingDeliveries(options_.job_directories, options_.client.coordinator);
   };
+  const absl::Time began = RealClock().Now();
+  if (began < next_delivery_) return;
   for (const Delivery& delivery : pending()) {
-    const absl::StatusOr<uint64_t> room =
-        FileClient(ClientFor(delivery.access, may_continue)).Room();
-    if (room.ok() && *room < BytesOfOutput(delivery)) continue;
-    const absl::Status status = room.ok() ? UploadModel(delivery, may_continue) : room.status();
+    const absl::Status status = UploadModel(delivery, may_continue);
     // The job was deleted, or has ended in another way.
     if (status.ok() || absl::IsNotFound(status) || absl::IsPermissionDenied(status))
       ForgetDelivery(delivery);
   }
+  // Each try reads the whole output, which must not keep the disk busy.
+  next_delivery_ = RealClock().Now() + std::min(absl::Minutes(2), 5 * (RealClock().Now() - began));
   const bool is_delivered = pending().empty();
   MutexLock lock(&mu_);
   if (is_delivered) {

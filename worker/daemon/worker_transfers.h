@@ -48,8 +48,8 @@ class WorkerTransfers final : public JobTransfers {
 
   // The job has failed or was stopped here. A script may raise after its model is written.
   void OnInterrupted();
-  // Uploads, in the background, the output of a DDP program that has not succeeded, if it wrote one.
-  void SalvageOutput();
+  // Uploads, in the background, this machine's output of a DDP program that has not succeeded.
+  void SalvageOutput(int members);
   // Calls `then` on another thread when the present uploads have ended. It replaces an earlier one.
   void AfterUploads(std::function<void()> then) { uploads_.Post("released", std::move(then)); }
   // Returns at once, and answers later.
@@ -64,9 +64,9 @@ class WorkerTransfers final : public JobTransfers {
   // Whether a transfer runs, or a model has been waiting for room for under a day.
   bool IsBusy();
 
-  // Uploads the files of a DDP program's output directory that no lower rank has. Every member calls it.
-  absl::Status UploadShard(const gossipgrad::v1::Assign& assign, const GatherTexts& gather,
-                           const MayContinue& may_continue);
+  // Gives each file of a DDP program's output directory to the lowest rank that has it, whose Finish
+  // uploads it. Every member must call it.
+  absl::Status DivideOutput(const GatherTexts& gather, bool has_old_members);
 
   // These two are for the present job's own transfers.
   FileClientOptions ClientOfJob() { return ClientFor(assignment().access, absl::OkStatus); }
@@ -75,7 +75,14 @@ class WorkerTransfers final : public JobTransfers {
  private:
   // An empty `output` means that there is none to upload.
   struct Assignment : Delivery {
+    std::string ShardName(int of_rank) const;
+    // Says which ranks other than 0 upload a shard.
+    void SetShards(const std::vector<int>& ranks);
+    bool has_shard() const { return artifact.name().starts_with(kShardPrefix); }
+
     uint64_t view = 0;
+    int rank = 0;
+    uint32_t restarts = 0;
     std::string final_weights;  // If this exists the training has ended, even if the job fails.
     bool must_deliver = false;  // Nobody could fetch the output from where it is.
     bool owns_output = false;   // It lies in the job's directory, where no other job writes.
@@ -84,8 +91,10 @@ class WorkerTransfers final : public JobTransfers {
 
   Assignment assignment();
   FileClientOptions ClientFor(const gossipgrad::v1::FileAccess& access, MayContinue may_continue);
-  absl::Status Upload(const gossipgrad::v1::FileAccess& access, Artifact artifact,
-                      const absl::StatusOr<ArtifactReader>& files, MayContinue may_continue);
+  // Gives `upload` a client, and logs its success.
+  absl::Status Upload(const gossipgrad::v1::FileAccess& access, const std::string& name,
+                      MayContinue may_continue,
+                      absl::FunctionRef<absl::Status(FileClient&)> upload);
   absl::Status UploadModel(const Delivery& delivery, const MayContinue& may_continue);
   // Returns whether Maintain will try again.
   bool KeepForLater(const Delivery& delivery);
@@ -103,7 +112,8 @@ class WorkerTransfers final : public JobTransfers {
   bool has_sent_ ABSL_GUARDED_BY(mu_) = false;    // a chunk, since the last Observe
   absl::Time next_retry_ = absl::InfinitePast();  // these two are Maintain's
   absl::Time next_collection_ = absl::InfinitePast();
-  LatestTasks uploads_, downloads_, collections_;  // last, since their threads use the rest
+  absl::Time next_delivery_ = absl::InfinitePast();  // that of RetryDeliveries
+  LatestTasks uploads_, downloads_, collections_;    // last, since their threads use the rest
 };
 
 }  // namespace gg

@@ -183,10 +183,9 @@ absl::Status RunDdpOn(const ScriptHost& host, const DdpRequest& request) {
   if (host.transfers != nullptr) {
     const bool is_in_checkpoint =
         checkpoint.upload && (request.spec.model.output + "/").starts_with(checkpoint.folder + "/");
-    if (!is_in_checkpoint) ddp.salvage_output = [&host] { host.transfers->SalvageOutput(); };
-    ddp.upload_shard = [&](const GatherTexts& gather) {
-      return host.transfers->UploadShard(assign, gather, [&] { return request.orders.stop(); });
-    };
+    if (!is_in_checkpoint)
+      ddp.salvage_output = std::bind_front(&WorkerTransfers::SalvageOutput, host.transfers);
+    ddp.divide_output = std::bind_front(&WorkerTransfers::DivideOutput, host.transfers);
   }
   return RunDdpJob(request, ddp);
 }

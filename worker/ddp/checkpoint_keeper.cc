@@ -18,6 +18,7 @@ constexpr absl::Duration kMaxLookInterval = absl::Seconds(2);
 constexpr int kPausePerLook = 100;  // Times what a listing has taken.
 constexpr int kFreshLooks = 3;      // After so many, the other members' bits are fresh too.
 constexpr absl::Duration kUploadRetry = absl::Seconds(20);
+constexpr int kPausePerCapture = 5;  // After a failed upload, times what its copy has taken.
 constexpr absl::Duration kMemberSilence = absl::Seconds(10);  // Once the job is stopping.
 constexpr absl::Duration kFirstSaveTime = absl::Minutes(30);
 
@@ -73,6 +74,7 @@ absl::Status CheckpointKeeper::Restore(int processes) {
 absl::Status CheckpointKeeper::Start() {
   GG_ASSIGN_OR_RETURN(restored_, files_->List());
   whole_ = WithoutLogs(restored_);
+  before_last_save_ = whole_;
   if (!uploads_) forms_.Learn(whole_, 1);
   if (here_.rank == 0 && number_ > 0) opens_.emplace(files_->parent(), whole_);
   has_started_ = true;
@@ -114,6 +116,10 @@ void CheckpointKeeper::Look() {
   const absl::StatusOr<FileTree> tree = files_->List();
   if (!tree.ok() && !absl::IsNotFound(tree.status())) WarnOnce(tree.status());
   const FileTree saved = WithoutLogs(tree.value_or(FileTree()));
+  if (tree.ok() && uploads_ && here_.rank == 0) rotation_.Observe(*tree);
+  if (FileTree last = WithoutLogs(seen_.tree);
+      is_settled_ && !WrittenSince(last, saved).empty() && !HasOnlyLogged(last, saved))
+    before_last_save_ = std::move(last);
   const FileTree written = WrittenSince(whole_, saved);
   const auto open = std::ranges::find_if(
       written, [&](const auto& file) { return files_->HasWriter(file.first); });
@@ -176,7 +182,9 @@ absl::StatusOr<uint32_t> CheckpointKeeper::Tell(uint32_t bits) {
   GG_RETURN_IF_ERROR(MayContinue());
   if (has_ended_ && (rounds_.has_old_members() || (is_out_of_time_() && gave_last_word_)))
     return absl::AbortedError("the other workers cannot confirm the last save");
-  GG_ASSIGN_OR_RETURN(const uint32_t any, rounds_.Combine(bits, may_continue));
+  std::string news = rotation_.TakeNews();
+  GG_ASSIGN_OR_RETURN(const uint32_t any, rounds_.Combine(bits, news, may_continue));
+  if (here_.rank > 0) rotation_.Apply(news);
   gave_last_word_ = (bits & SaveBits::kRunning) == 0 && (any & SaveBits::kRunning) != 0;
   any_bits_ = any;
   others_write_ |= (any & SaveBits::kChangedElsewhere) != 0;
@@ -254,13 +262,16 @@ void CheckpointKeeper::RunAlone(const absl::Status& why) {
 
 absl::Status CheckpointKeeper::Store(const Listing& listing) {
   const FileTree saved = WithoutLogs(listing.tree);
-  absl::StatusOr<ArtifactReader> copy;
+  const FileTree rotated = RotatedAway(listing.tree);
+  const absl::Time began = RealClock().Now();
+  absl::StatusOr<LocalFiles> copy;
   bool is_unchanged = false;
   GG_RETURN_IF_ERROR(InBackground([&] {
-    copy = Pack(listing.tree);
+    copy = Capture(listing.tree, rotated);
     const absl::StatusOr<FileTree> after = files_->List();
     is_unchanged = after.ok() && WithoutLogs(*after) == saved;
   }));
+  const absl::Duration capture_time = RealClock().Now() - began;
   const uint32_t bits = own_bits_ & ~SaveBits::kIncomplete;
   GG_ASSIGN_OR_RETURN(const uint32_t any,
                       Tell(is_unchanged && copy.ok() ? bits : bits | SaveBits::kIncomplete));
@@ -269,16 +280,17 @@ absl::Status CheckpointKeeper::Store(const Listing& listing) {
   if ((any & SaveBits::kIncomplete) == 0) {
     const FileTree written = WrittenSince(std::exchange(whole_, saved), saved);
     forms_.Learn(written);
-    had_part_ = !written.empty();
+    if (!written.empty() || !owes_upload_) had_part_ = !written.empty();
+    Remove(rotated);
     const CheckpointPart part{{++number_, here_.view.number}, here_.rank, here_.view.size()};
     rounds = InBackground([&] { status = Deliver(part, listing.step, copy); });
     // A member that was lost meanwhile may not have delivered its part.
     owes_upload_ = !status.ok() || (!rounds.ok() && here_.rank == 0 && !others_write_);
-    if (status.ok()) has_warned_ = false;
+    if (status.ok()) warned_of_.clear();
   }
   if (!status.ok()) {
     WarnOnce(status);
-    next_upload_ = RealClock().Now() + kUploadRetry;
+    next_upload_ = RealClock().Now() + std::max(kUploadRetry, kPausePerCapture * capture_time);
   }
   next_look_ = absl::InfinitePast();
   Look();
@@ -288,8 +300,10 @@ absl::Status CheckpointKeeper::Store(const Listing& listing) {
 void CheckpointKeeper::StoreLast(CheckpointPart part) {
   if (part.is_unconfirmed && !uploads_) return;
   part.id = {++number_, here_.view.number};
-  has_warned_ = false;
-  if (const absl::Status status = Deliver(part, seen_.step, Pack(seen_.tree)); !status.ok())
+  warned_of_.clear();
+  if (const absl::Status status =
+          Deliver(part, seen_.step, Capture(seen_.tree, RotatedAway(seen_.tree)));
+      !status.ok())
     return WarnOnce(status);
   if (!part.is_unconfirmed || !HasUnsavedFiles()) return;
   ReportIncident(
@@ -299,22 +313,38 @@ void CheckpointKeeper::StoreLast(CheckpointPart part) {
                    job_.spec.name, " --unconfirmed` gets it, until the job has a newer one"));
 }
 
-absl::StatusOr<ArtifactReader> CheckpointKeeper::Pack(const FileTree& tree) const {
-  return uploads_ ? files_->Pack(here_.rank, tree, restored_) : ArtifactReader();
+FileTree CheckpointKeeper::RotatedAway(const FileTree& tree) const {
+  return rotation_.LeftBehind(tree, WrittenSince(before_last_save_, WithoutLogs(tree)));
+}
+
+// This deletion must not look like a save of the program.
+void CheckpointKeeper::Remove(const FileTree& rotated) {
+  files_->Remove(rotated);
+  whole_ = WrittenSince(rotated, whole_);
+  watch_.Forget(rotated);
+  MutexLock lock(&mu_);
+  if (declared_.has_value()) declared_->tree = WrittenSince(rotated, declared_->tree);
+}
+
+absl::StatusOr<LocalFiles> CheckpointKeeper::Capture(const FileTree& tree,
+                                                     const FileTree& rotated) const {
+  if (!uploads_) return LocalFiles();
+  return files_->Capture(here_.rank, WrittenSince(rotated, tree), restored_,
+                         /*may_change=*/!has_ended_);
 }
 
 absl::Status CheckpointKeeper::Deliver(const CheckpointPart& part, uint64_t step,
-                                       const absl::StatusOr<ArtifactReader>& copy) const {
+                                       const absl::StatusOr<LocalFiles>& copy) {
   GG_RETURN_IF_ERROR(copy.status());
   if (uploads_) GG_RETURN_IF_ERROR(files_->Upload(part, *copy));
-  if (!part.is_unconfirmed) ReportSave(job_, part.id, step, copy->bytes(), part.size);
+  if (!part.is_unconfirmed) ReportSave(job_, part.id, step, BytesOf(copy->list()), part.size);
   return absl::OkStatus();
 }
 
 void CheckpointKeeper::WarnOnce(const absl::Status& why) {
   const bool is_unwanted =
       IsStopping() && absl::IsPermissionDenied(why);  // The job is cancelled, or has moved on.
-  if (!uploads_ || is_abandoned_ || is_unwanted || std::exchange(has_warned_, true)) return;
+  if (!uploads_ || is_abandoned_ || is_unwanted || !warned_of_.insert(why.code()).second) return;
   ReportIncident(
       job_, IncidentKind::kUpload,
       absl::StrCat("the program's checkpoint is not uploaded, so a restart would not have it: ",

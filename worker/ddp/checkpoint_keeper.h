@@ -11,6 +11,7 @@
 #include <atomic>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <thread>
 
@@ -18,6 +19,7 @@
 #include "worker/ddp/last_save.h"
 #include "worker/ddp/open_watch.h"
 #include "worker/ddp/program_files.h"
+#include "worker/ddp/rotation.h"
 #include "worker/ddp/save_rounds.h"
 #include "worker/ddp/save_watch.h"
 #include "worker/job/job_membership.h"
@@ -73,9 +75,12 @@ class CheckpointKeeper {
   void RunAlone(const absl::Status& why);
   absl::Status Store(const Listing& listing);
   void StoreLast(CheckpointPart part);
-  absl::StatusOr<ArtifactReader> Pack(const FileTree& tree) const;
+  // Returns what rank 0's program has deleted of these files on its own machine.
+  FileTree RotatedAway(const FileTree& tree) const;
+  void Remove(const FileTree& rotated);
+  absl::StatusOr<LocalFiles> Capture(const FileTree& tree, const FileTree& rotated) const;
   absl::Status Deliver(const CheckpointPart& part, uint64_t step,
-                       const absl::StatusOr<ArtifactReader>& copy) const;
+                       const absl::StatusOr<LocalFiles>& copy);
   void WarnOnce(const absl::Status& why);
   void WarnIfNeverSaved();
 
@@ -106,6 +111,8 @@ class CheckpointKeeper {
   SaveWatch watch_;
   SaveForms forms_;
   Listing seen_;
+  Rotation rotation_;
+  FileTree before_last_save_;  // Without logs.
   FileTree restored_;
   FileTree whole_;       // The last whole save, without logs.
   uint64_t number_ = 0;  // Of the last checkpoint.
@@ -119,7 +126,7 @@ class CheckpointKeeper {
   bool others_write_ = false;    // Machines other than that of rank 0 do.
   bool gave_last_word_ = false;  // The others know that the program has ended here, and still run.
   bool may_warn_of_no_save_ = true;
-  bool has_warned_ = false;  // Since the last upload.
+  std::set<absl::StatusCode> warned_of_;  // Since the last upload.
 
   std::thread thread_;
 };

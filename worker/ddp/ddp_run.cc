@@ -83,8 +83,12 @@ class DdpRun {
     result.parameter_count = parameters_;
     result.logged = logged_;
     FillSums(phases_, totals_, {}, result);
-    if (host.upload_shard && here().group != nullptr)
-      GG_RETURN_IF_ERROR(host.upload_shard(std::bind_front(&DdpRun::GatherAtEnd, this)));
+    if (host.divide_output && here().group != nullptr) {
+      const absl::Status divided =
+          host.divide_output(std::bind_front(&DdpRun::GatherAtEnd, this), has_old_members_);
+      if (!divided.ok()) SalvageOutput(host);
+      GG_RETURN_IF_ERROR(divided);
+    }
     if (parts_.transfers != nullptr)
       GG_RETURN_IF_ERROR(parts_.transfers->Finish(/*with_model=*/here().rank == 0,
                                                   [this] { return job_.orders.stop(); }));
@@ -134,9 +138,12 @@ class DdpRun {
     if (keeper_.has_value()) keeper_->Finish(end, has_succeeded);
     const absl::Status stopped = job_.orders.stop();
     const bool may_be_last_start = has_failed_ || job_.orders.keeps_state();
-    if (!stopped.ok() && may_be_last_start && here().rank == 0 && host.salvage_output)
-      host.salvage_output();
+    if (!stopped.ok() && may_be_last_start) SalvageOutput(host);
     return stopped;
+  }
+
+  void SalvageOutput(const DdpHost& host) {
+    if (host.salvage_output) host.salvage_output(here().view.size());
   }
 
   // Another member's program may run for long yet. That member's lease ends this wait.
@@ -155,6 +162,7 @@ class DdpRun {
                         AgreeOnWorld(here(), host.host, host.processes, timeout, may_continue));
     ScriptWorld& world = agreed.world;
     ranks_ = agreed.ranks;
+    has_old_members_ = !agreed.keeps_last_save;
     if (host.checkpoints.has_value() && (agreed.keeps_last_save || job_.spec.checkpoint.upload))
       keeper_.emplace(job_, *host.checkpoints, !agreed.keeps_last_save,
                       [&host] { return IsTimeToDeliver(host); });
@@ -414,6 +422,7 @@ class DdpRun {
   std::optional<ScriptSession> script_;     // It uses the three above.
   const ScriptProcess* process_ = nullptr;  // That of script_.
   int ranks_ = 0;
+  bool has_old_members_ = false;
   bool has_failed_ = false;
   bool has_stepped_ = false;
   bool has_reported_origin_ = false;

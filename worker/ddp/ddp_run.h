@@ -32,10 +32,12 @@ struct DdpHost {
   std::optional<ProgramFiles::Options> checkpoints = std::nullopt;  // if the job names them
   absl::Duration grace = absl::ZeroDuration();                      // as in ScriptLaunch
   std::function<WorkerSignal()> worker_signal = [] { return WorkerSignal(); };  // likewise
-  // If set, rank 0 calls it after a failure, to upload the output that the program has written.
-  std::function<void()> salvage_output = nullptr;
-  // If set, every member calls it after its program has ended well.
-  std::function<absl::Status(const GatherTexts&)> upload_shard = nullptr;
+  // If set, each member calls it after a failure, with their number, to upload the output that its
+  // program has written.
+  std::function<void(int members)> salvage_output = nullptr;
+  // If set, every member calls it after its program has ended well, to agree on who uploads which
+  // file. `has_old_members` is as in SaveRounds.
+  std::function<absl::Status(const GatherTexts&, bool has_old_members)> divide_output = nullptr;
   bool names_interface = false;  // The user has chosen the network for torch's collectives.
   bool has_own_group = false;    // The program runs already, and its ranks have met.
   bool has_tls = false;          // The plain transport encrypts what it sends to other machines.

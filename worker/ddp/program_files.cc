@@ -6,11 +6,10 @@
 #include <system_error>
 #include <vector>
 
-#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "files/archive.h"
-#include "files/checkpoint_parts.h"
+#include "files/download.h"
 #include "platform/file.h"
 #include "platform/file_lock.h"
 
@@ -43,11 +42,9 @@ absl::StatusOr<std::vector<Artifact>> ProgramFiles::FindNewest(FileClient& clien
   return NewestWholeParts(earlier);
 }
 
-absl::StatusOr<ProgramFiles::Restored> ProgramFiles::Restore() const {
+absl::StatusOr<ProgramFiles::Restored> ProgramFiles::Restore() {
   const fs::path parent = options_.path.parent_path();
   const fs::path first = options_.scratch / "first-checkpoints";
-  const fs::path replaced = options_.scratch / "replaced-checkpoints";
-  const fs::path fetched = options_.scratch / "fetched-checkpoints";
   GG_RETURN_IF_ERROR(platform::MakeFolder(options_.scratch));
   GG_ASSIGN_OR_RETURN(const auto lock, FileLock::Await(first, options_.client.may_continue));
   GG_RETURN_IF_ERROR(platform::MakeFolder(parent));
@@ -65,69 +62,96 @@ absl::StatusOr<ProgramFiles::Restored> ProgramFiles::Restore() const {
       return StreamArchive(parent, PathsOf(tree), ArchiveKind::kCopy, append);
     }));
   }
-  fs::remove_all(replaced, ignored);
-  const absl::Cleanup remove = [&] { fs::remove_all(fetched, ignored); };
+  fs::remove_all(replaced_, ignored);
   FileClient client(options_.client);
   GG_ASSIGN_OR_RETURN(const std::vector<Artifact> parts, FindNewest(client));
-  GG_ASSIGN_OR_RETURN(std::vector<fs::path> archives, DownloadParts(client, parts, fetched));
-  if (parts.empty()) archives.push_back(first);
-  // What is here may be half-written, or newer than what the other machines have.
-  if (std::rename(options_.path.c_str(), replaced.c_str()) != 0 && errno != ENOENT) {
-    // A directory of a container's image cannot be moved.
-    std::error_code error;
-    if (errno != EXDEV || fs::remove_all(options_.path, error) == 0 || error)
-      return FileError("move", options_.path);
-  }
+  if (!parts.empty()) return Fetch(client, parts);
+  GG_RETURN_IF_ERROR(MoveAside());
+  GG_RETURN_IF_ERROR(UnpackArchive(first, parent, ArchiveKind::kCopy));
+  return Restored();
+}
+
+// What is here may be half-written, or newer than what the other machines have.
+absl::Status ProgramFiles::MoveAside() const {
+  if (std::rename(options_.path.c_str(), replaced_.c_str()) == 0 || errno == ENOENT)
+    return absl::OkStatus();
+  // A directory of a container's image cannot be moved.
+  std::error_code error;
+  if (errno != EXDEV || fs::remove_all(options_.path, error) == 0 || error)
+    return FileError("move", options_.path);
+  return absl::OkStatus();
+}
+
+absl::StatusOr<ProgramFiles::Restored> ProgramFiles::Fetch(FileClient& client,
+                                                           const std::vector<Artifact>& parts) {
+  const auto place = [this](const fs::path& built, const FileList& /*first*/) {
+    GG_RETURN_IF_ERROR(MoveAside());
+    // An earlier job may have given it another name.
+    for (const fs::path& top : ChildrenOf(built)) {
+      if (std::rename(top.c_str(), options_.path.c_str()) != 0)
+        return FileError("write", options_.path);
+    }
+    return absl::OkStatus();
+  };
+  // Every start verifies the files again, so they need not outlast a power cut.
+  const DownloadPlan plan{.staging = options_.scratch / "fetched-checkpoints",
+                          .similar = {options_.path},
+                          .replaces_similar = true,
+                          .is_durable = false};
+  GG_ASSIGN_OR_RETURN(const MergedFiles files, DownloadTree(client, parts, plan, place));
+  GG_ASSIGN_OR_RETURN(const FileTree tree, List());
   Restored restored;
-  if (!parts.empty()) restored.id = ParsePartName(parts[0].name())->id;
-  // The archives are the kept files, those of the other ranks, and those of rank 0.
-  FileTree before;
-  for (size_t i = 0; i < archives.size(); ++i) {
-    GG_RETURN_IF_ERROR(UnpackArchive(archives[i], parent, ArchiveKind::kCopy));
-    if (i > 0 && i + 2 < archives.size()) continue;
-    GG_ASSIGN_OR_RETURN(FileTree after, List());
-    if (i > 0)
-      (i + 1 < archives.size() ? restored.of_others : restored.of_first) =
-          WrittenSince(before, after);
-    before = std::move(after);
+  restored.id = ParsePartName(parts[0].name())->id;
+  stored_.clear();
+  for (const auto& [path, stamp] : tree) {
+    const auto found = files.find(path);
+    if (found == files.end()) continue;
+    const auto& [entry, rank] = found->second;
+    if (IsListed(parts[rank])) stored_[path] = {stamp, entry.hashes()};
+    if (!entry.is_kept()) (rank == 0 ? restored.of_first : restored.of_others)[path] = stamp;
   }
   return restored;
 }
 
-absl::StatusOr<ArtifactReader> ProgramFiles::Pack(int rank, const FileTree& tree,
-                                                  const FileTree& restored) const {
-  FileTree kept;
-  FileTree written;
-  for (const auto& [path, stamp] : tree) {
-    if (const auto old = restored.find(path); old != restored.end() && old->second == stamp) {
-      if (rank == 0) kept[path] = stamp;
-      continue;
-    }
-    written[path] = stamp;
-    for (size_t end = path.find('/'); end != std::string::npos; end = path.find('/', end + 1))
-      written[path.substr(0, end + 1)] = {};
-  }
-  const fs::path copy = options_.scratch / absl::StrCat("part-", rank);
+void ProgramFiles::Remove(const FileTree& tree) const {
+  if (tree.empty()) return;
+  const FileTree changed = WrittenSince(tree, List().value_or(FileTree()));
   std::error_code ignored;
-  const absl::Cleanup remove = [&] { fs::remove_all(copy, ignored); };
-  GG_RETURN_IF_ERROR(platform::MakeFolder(copy));
-  // The program's next save must not find the disk full.
-  GG_RETURN_IF_ERROR(platform::CheckWritable(
-      copy / kKeptFiles, static_cast<int64_t>(BytesOf(kept) + 2 * BytesOf(written))));
-  const auto pack = [&](const FileTree& files, const char* name) {
-    return PackArchive(options_.path.parent_path(), PathsOf(files), copy / name, ArchiveKind::kCopy,
-                       options_.client.may_continue);
-  };
-  GG_RETURN_IF_ERROR(pack(kept, kKeptFiles));
-  GG_RETURN_IF_ERROR(pack(written, kWrittenFiles));
-  return ArtifactReader::Open({copy / kKeptFiles, copy / kWrittenFiles});
+  for (auto entry = tree.rbegin(); entry != tree.rend(); ++entry) {
+    if (!changed.contains(entry->first)) fs::remove(parent() / entry->first, ignored);
+  }
 }
 
-absl::Status ProgramFiles::Upload(const CheckpointPart& part, const ArtifactReader& files) const {
+absl::StatusOr<LocalFiles> ProgramFiles::Capture(int rank, const FileTree& tree,
+                                                 const FileTree& restored, bool may_change) const {
+  FileTree part;
+  uint64_t new_bytes = 0;
+  for (const auto& [path, stamp] : rank == 0 ? tree : WrittenSince(restored, tree)) {
+    part[path] = stamp;
+    for (size_t end = path.find('/'); end != std::string::npos; end = path.find('/', end + 1))
+      part[path.substr(0, end + 1)] = {};
+    if (!stored_.contains(path) || stored_.at(path).stamp != stamp) new_bytes += stamp.bytes;
+  }
+  std::error_code ignored;
+  fs::remove_all(replaced_, ignored);
+  HashOptions hashing{
+      .links = Links::kKeep, .stored = stored_, .may_continue = options_.client.may_continue};
+  // The program's next save must not find the disk full.
+  if (may_change && FreeBytesAt(options_.scratch) >= 2 * new_bytes)
+    hashing.copy_to = options_.scratch;
+  GG_ASSIGN_OR_RETURN(LocalFiles files, LocalFiles::Hash(parent(), part, hashing));
+  files.MarkKept(restored);
+  return files;
+}
+
+absl::Status ProgramFiles::Upload(const CheckpointPart& part, const LocalFiles& files) {
   Artifact artifact;
   artifact.set_job_id(options_.client.access.job_id());
   artifact.set_name(NameOf(part));
-  return FileClient(options_.client).Upload(artifact, files);
+  absl::Status status = FileClient(options_.client).Upload(artifact, "list", files);
+  if (status.ok()) stored_ = files.hashed();
+  if (absl::IsDataLoss(status)) stored_.clear();
+  return status;
 }
 
 }  // namespace gg

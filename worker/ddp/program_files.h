@@ -35,7 +35,7 @@ class ProgramFiles {
   };
   // Replaces the files by the newest whole checkpoint. Without one, they become what they were
   // before the program's first start here.
-  absl::StatusOr<Restored> Restore() const;
+  absl::StatusOr<Restored> Restore();
   // The listed paths are relative to this directory.
   std::filesystem::path parent() const { return options_.path.parent_path(); }
 
@@ -44,15 +44,24 @@ class ProgramFiles {
     return IsBeingWritten(options_.path.parent_path() / listed);
   }
 
-  // Copies this member's part: what is new in `tree` since `restored`, and on rank 0 also the rest.
-  absl::StatusOr<ArtifactReader> Pack(int rank, const FileTree& tree,
-                                      const FileTree& restored) const;
-  absl::Status Upload(const CheckpointPart& part, const ArtifactReader& files) const;
+  // Deletes the files that still have these stamps, and then the directories that are empty.
+  void Remove(const FileTree& tree) const;
+
+  // Hashes this member's part: what is new in `tree` since `restored`, and on rank 0 also the rest.
+  // If the files `may_change` and the disk has room, it copies what the coordinator lacks of them.
+  absl::StatusOr<LocalFiles> Capture(int rank, const FileTree& tree, const FileTree& restored,
+                                     bool may_change) const;
+  absl::Status Upload(const CheckpointPart& part, const LocalFiles& files);
 
  private:
   absl::StatusOr<std::vector<Artifact>> FindNewest(FileClient& client) const;
+  absl::StatusOr<Restored> Fetch(FileClient& client, const std::vector<Artifact>& parts);
+  absl::Status MoveAside() const;
 
   const Options options_;
+  // What a restore has found here stays until the next save, since it may never have been uploaded.
+  const std::filesystem::path replaced_ = options_.scratch / "replaced-checkpoints";
+  HashedFiles stored_;  // Those of the last upload or download.
 };
 
 }  // namespace gg

@@ -19,7 +19,7 @@ std::string OldWordOf(uint32_t bits) {
 
 uint32_t BitsOfWord(const std::string& word) {
   uint32_t bits = 0;
-  if (absl::SimpleAtoi(word, &bits)) return bits;
+  if (absl::SimpleAtoi(word.substr(0, word.find(' ')), &bits)) return bits;
   bits = SaveBits::kRunning | SaveBits::kChangedElsewhere;
   if (word == kOldSaving) bits |= SaveBits::kIncomplete;
   if (word == kOldChanged) bits |= SaveBits::kChanged;
@@ -36,9 +36,12 @@ absl::StatusOr<std::vector<std::string>> SaveRounds::Gather(std::string own,
   return AllGather(*group_, RealClock(), pass_, std::move(own), absl::Hours(24), may_continue);
 }
 
-absl::StatusOr<uint32_t> SaveRounds::Combine(uint32_t own, MayContinue may_continue) {
-  GG_ASSIGN_OR_RETURN(const std::vector<std::string> words,
-                      Gather(has_old_members_ ? OldWordOf(own) : absl::StrCat(own), may_continue));
+absl::StatusOr<uint32_t> SaveRounds::Combine(uint32_t own, std::string& news,
+                                             MayContinue may_continue) {
+  GG_ASSIGN_OR_RETURN(
+      const std::vector<std::string> words,
+      Gather(has_old_members_ ? OldWordOf(own) : absl::StrCat(own, " ", news), may_continue));
+  news = has_old_members_ ? "" : words[0].substr(words[0].find(' ') + 1);
   uint32_t any = 0;
   for (const std::string& word : words) any |= BitsOfWord(word);
   return any;

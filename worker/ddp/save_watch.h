@@ -24,6 +24,9 @@ class SaveWatch {
   // `open_file` names one that has a writer, if any.
   bool Observe(const FileTree& tree, const std::string& open_file, uint64_t steps, absl::Time now);
 
+  // The worker itself has deleted these files.
+  void Forget(const FileTree& files) { tree_ = WrittenSince(files, tree_); }
+
   // Returns whether the last listing has outlasted a step or a few seconds. That is weaker evidence
   // than Observe asks for.
   bool is_settled() const { return is_settled_; }

@@ -349,6 +349,10 @@ void JobApplier::operator()(const event::UploadsListed& e) const {
   if (!IsFinal(job->state)) ++job->revision;
 }
 
+void JobApplier::operator()(const event::DownloadSeen& e) const {
+  if (Job* job = FindToChange(state, e.job_id)) job->downloaded = e.time;
+}
+
 void JobApplier::operator()(const event::ScriptFailed& e) const {
   Job* job = FindToChange(state, e.job_id);
   if (job == nullptr) return;

@@ -27,6 +27,7 @@ struct JobApplier {
   void operator()(const event::ScriptFailed& e) const;
   void operator()(const event::JobNoted& e) const;
   void operator()(const event::UploadsListed& e) const;
+  void operator()(const event::DownloadSeen& e) const;
   void operator()(const event::JobEnded& e) const;
   void operator()(const event::JobForgotten& e) const;
 };

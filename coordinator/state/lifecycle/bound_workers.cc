@@ -60,7 +60,7 @@ Decision ExpireAbandonedJob(const ClusterState& state, absl::Time now) {
   const absl::Duration limit = std::max(state.options.finished_ttl, kMinAbandonedTime);
   for (const auto& [number, job] : state.jobs) {
     if (job.state != JobState::kPending || !job.spec.workers.dedicated ||
-        now < job.waits_since + limit)
+        now < std::max(job.waits_since, state.options.restored) + limit)
       continue;
     const auto serves_it = [&name = job.spec.name](const auto& entry) {
       return entry.second.info.bound_job == name;

@@ -273,13 +273,14 @@ Decision FailOverdueStart(const ClusterState& state, absl::Time now) {
   for (const auto& [number, job] : state.jobs) {
     if (job.state != JobState::kStarting) continue;
     const absl::Duration timeout = StartTimeout(job.spec, job.members.size());
-    if (now - job.started < timeout) continue;
+    if (now - std::max(job.started, job.downloaded) < timeout) continue;
     Ending ending;
     ending.failure = absl::StatusCode::kDeadlineExceeded;
     ending.note = "StartTimeout";
     ending.reason = absl::StrCat(
         "not prepared within ", absl::FormatDuration(timeout), ": ", NotPrepared(job),
-        job.spec.script.ddp      ? "; downloads and spec.script.setup may need a higher"
+        job.spec.script.ddp
+            ? "; spec.script.setup, or a download that has stalled, may need a higher"
         : job.spec.runs_script() ? "; the script must reach job.loader() or job.steps() in that "
                                    "time: see `ggctl logs`, or raise"
                                  : "; indexing data and tuning kernels may need a higher",
@@ -315,7 +316,7 @@ Decision FailOverTimeLimit(const ClusterState& state, absl::Time now) {
 
 Decision ForgetOldJob(const ClusterState& state, absl::Time now) {
   const auto is_expired = [&](const Job& job) {
-    return now - job.finished >= state.options.finished_ttl;
+    return now - std::max(job.finished, state.options.restored) >= state.options.finished_ttl;
   };
   size_t finished = 0;
   const Job* oldest = nullptr;

@@ -19,7 +19,7 @@ namespace gg {
 namespace {
 
 absl::Status FetchSnapshot(Session& session, JobClient& client, const std::string& out,
-                           bool store_only, std::atomic<uint64_t>& answers) {
+                           bool store_only, std::atomic<uint64_t>& answers, std::string& omitted) {
   GG_RETURN_IF_ERROR(CheckOutFile(out));
   GG_RETURN_IF_ERROR(
       client.ServerInfo().status());  // says sooner than a stream that nobody is there
@@ -35,7 +35,10 @@ absl::Status FetchSnapshot(Session& session, JobClient& client, const std::strin
         client.SnapshotStore([&](const auto& response) { return take(response.part()); });
     // The files come second, so that every job that has succeeded in the store has its model.
     if (read.ok() && written.ok() && !store_only) {
-      read = client.SnapshotFiles([&](const auto& response) { return take(response.data()); });
+      read = client.SnapshotFiles([&](const auto& response) {
+        omitted += response.omitted();
+        return take(response.data());
+      });
       // With TLS, a coordinator denies a method that it does not know.
       if (absl::IsUnimplemented(read) || absl::IsPermissionDenied(read)) {
         session.Warn("the coordinator is too old to add its CA and files: copy its directory too");
@@ -50,8 +53,9 @@ ExitCode TakeSnapshot(Session& session, const std::string& out, bool store_only)
   Signals signals;  // before gRPC makes threads
   JobClient client = session.Client();
   std::atomic<uint64_t> answers = 0;
+  std::string omitted;
   const Aside<absl::Status> fetching(
-      [&] { return FetchSnapshot(session, client, out, store_only, answers); });
+      [&] { return FetchSnapshot(session, client, out, store_only, answers, omitted); });
   uint64_t seen = 0;
   absl::Time due = absl::InfiniteFuture();
   bool interrupted = false;
@@ -69,6 +73,7 @@ ExitCode TakeSnapshot(Session& session, const std::string& out, bool store_only)
   }
   if (end->ok()) {
     session.PrintLine(absl::StrCat("Wrote ", out));
+    if (!omitted.empty()) session.PrintLine(omitted);
     return ExitCode::kOk;
   }
   if (interrupted) return ExitCode::kInterrupted;

@@ -13,6 +13,7 @@
 #include "absl/strings/str_join.h"
 #include "core/checkpoint_id.h"
 #include "core/status.h"
+#include "files/download.h"
 #include "ggctl/client/delivery.h"
 #include "ggctl/client/job_parts.h"
 #include "ggctl/client/program_saves.h"
@@ -107,7 +108,8 @@ absl::StatusOr<FoundCheckpoint> DownloadCheckpoint(Session& session, const JobCl
                                                    const Artifact& artifact,
                                                    const std::filesystem::path& directory) {
   const std::string place = directory / artifact.name();
-  GG_RETURN_IF_ERROR(FileClient(TransferOptions(session, client)).Download(artifact, place));
+  FileClient files(TransferOptions(session, client));
+  GG_RETURN_IF_ERROR(DownloadFiles(files, artifact, place));
   return FindCheckpoint(place, "");
 }
 
@@ -184,7 +186,7 @@ ExitCode ExportCheckpoint(Session& session, CheckpointOptions options) {
     downloaded = *std::move(temporary);
     found = DownloadCheckpoint(session, client, *upload, downloaded->path());
   } else if (upload.has_value() && !options.replica.has_value() &&
-             upload->files(0).name().ends_with(out.extension().string())) {
+             OwnFilesOf(*upload)[0].name().ends_with(out.extension().string())) {
     const absl::Status pulled = PullModel(session, client, *upload, options.out);
     return pulled.ok() ? ExitCode::kOk : session.Fail(pulled);
   }

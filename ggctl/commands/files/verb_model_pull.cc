@@ -9,6 +9,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
+#include "files/retention.h"
 #include "ggctl/client/delivery.h"
 #include "ggctl/client/transfers.h"
 #include "ggctl/commands/job_option.h"
@@ -51,7 +52,37 @@ std::string WhyNoModel(const gossipgrad::v1::Job& job) {
              : absl::StrCat("it is in ", model.output(), " on the worker of rank 0");
 }
 
-absl::Status PullModelOf(Session& session, const std::string& name, const std::string& out) {
+// Returns them by rank. A packed model does not name its shards, so those of the last start count.
+std::vector<Artifact> ShardsOf(const Artifact& model, std::vector<Artifact> stored,
+                               uint32_t restarts) {
+  const std::string prefix = absl::StrCat(kShardPrefix, restarts, ".");
+  std::erase_if(stored, [&](const Artifact& each) {
+    return IsListed(model) ? std::ranges::count(model.shards(), each.name()) == 0
+                           : !each.name().starts_with(prefix);
+  });
+  std::ranges::sort(
+      stored, {}, [](const Artifact& each) { return std::pair(each.name().size(), each.name()); });
+  return stored;
+}
+
+// Returns why the stored output lacks files, or "".
+std::string WhyIncomplete(const gossipgrad::v1::Job& job, const Artifact& model,
+                          const std::vector<Artifact>& stored) {
+  if (const size_t missing = MissingShards(model, stored).size(); missing > 0) {
+    return absl::StrCat("the output is incomplete: ", missing, " of its ", model.shards_size() + 1,
+                        " workers", missing == 1 ? " has" : " have", " not uploaded yet");
+  }
+  const bool has_lost_shard = std::ranges::any_of(job.events(), [](const auto& event) {
+    return event.reason() == "UploadFailed" &&
+           event.message().find("this machine's files") != std::string::npos;
+  });
+  return has_lost_shard && !IsListed(model)
+             ? "the output is incomplete: a worker could not upload its files"
+             : "";
+}
+
+absl::Status PullModelOf(Session& session, const std::string& name, const std::string& out,
+                         bool takes_incomplete) {
   JobClient client = session.Client();
   auto job = client.GetBrief(name);
   if (!job.ok()) return AboutJob(&client, name, job.status());
@@ -63,8 +94,14 @@ absl::Status PullModelOf(Session& session, const std::string& name, const std::s
     return absl::FailedPreconditionError(absl::StrCat("the coordinator has no model of job/",
                                                       job->spec().name(), ": ", WhyNoModel(*job)));
   }
+  const std::string gap = WhyIncomplete(*job, *model, artifacts);
+  if (!gap.empty() && !takes_incomplete) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(gap, ". See `ggctl logs ", job->spec().name(),
+                     " --events` and try again, or take the rest with --incomplete"));
+  }
   std::filesystem::path path = out;
-  const std::filesystem::path own = model->files(0).name();
+  const std::filesystem::path own = OwnFilesOf(*model)[0].name();
   if (std::error_code none; !path.has_filename() || std::filesystem::is_directory(path, none)) {
     path /= own;
     if (!model->is_directory() && std::filesystem::exists(path, none))
@@ -75,12 +112,12 @@ absl::Status PullModelOf(Session& session, const std::string& name, const std::s
         absl::StrCat("--out ", out, ": the model is ", own.string(), "; keep its extension"));
   }
   if (path.has_parent_path()) GG_RETURN_IF_ERROR(MakeOutFolder(path.parent_path()));
-  std::vector<Artifact> shards = artifacts;
-  const std::string prefix = absl::StrCat(kShardPrefix, job->restarts(), ".");
-  std::erase_if(shards, [&](const Artifact& each) { return !each.name().starts_with(prefix); });
-  if (job->state() != gossipgrad::v1::JOB_STATE_SUCCEEDED)
+  if (!gap.empty()) {
+    session.Warn(gap);
+  } else if (job->state() != gossipgrad::v1::JOB_STATE_SUCCEEDED && !model->is_final()) {
     session.Warn("the job has not succeeded, so its files may be incomplete");
-  return PullModel(session, client, *model, path, shards);
+  }
+  return PullModel(session, client, *model, path, ShardsOf(*model, artifacts, job->restarts()));
 }
 
 }  // namespace
@@ -88,13 +125,17 @@ absl::Status PullModelOf(Session& session, const std::string& name, const std::s
 Action AddModelPull(CLI::App& app) {
   struct Options {
     std::string job, out;
+    bool incomplete = false;
   };
   auto options = std::make_shared<Options>();
   AddJobOption(app, &options->job);
   app.add_option("-o,--out", options->out, "File or directory; default: the model's own name, here")
       ->check(RefuseEmpty);
+  app.add_flag("--incomplete", options->incomplete,
+               "Also if some workers' files of a directory are missing");
   return [options](Session& session) {
-    const absl::Status pulled = PullModelOf(session, BareName(options->job), options->out);
+    const absl::Status pulled =
+        PullModelOf(session, BareName(options->job), options->out, options->incomplete);
     return pulled.ok() ? ExitCode::kOk : session.Fail(pulled);
   };
 }

@@ -41,8 +41,8 @@ class FileStoreTest : public testing::Test {
   }
   std::vector<uint64_t> Numbers() const {
     std::vector<uint64_t> numbers;
-    for (const auto& stored : store_->List("j"))
-      numbers.push_back(ParseCheckpointName(stored.artifact.name())->number);
+    for (const auto& stored : store_->layout().List("j"))
+      numbers.push_back(ParseCheckpointName(stored.name())->number);
     return numbers;
   }
 
@@ -92,10 +92,10 @@ TEST_F(FileStoreTest, OldCheckpointsMakeRoomButNeverTheNewest) {
 TEST_F(FileStoreTest, FilesGoWithTheirJobButSurviveAWrongStore) {
   ASSERT_TRUE(Store(1, "a").ok());
   Restart();
-  store_->Collect({});
-  store_->Collect({"j"});
+  ASSERT_TRUE(store_->Collect({}).ok());
+  ASSERT_TRUE(store_->Collect({"j"}).ok());
   EXPECT_THAT(Numbers(), ElementsAre(1));
-  store_->Collect({});
+  ASSERT_TRUE(store_->Collect({}).ok());
   EXPECT_THAT(Numbers(), ElementsAre());
 }
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "files/client.h"
+#include "files/download.h"
 #include "files/store.h"
 #include "security/view_token.h"
 #include "tests/support/test_authority.h"
@@ -125,8 +125,15 @@ TEST_F(SecuredServer, OnlyAJobsOwnWorkersAndSubmittersTouchItsFiles) {
   ASSERT_TRUE(upload(client(Role::kWorker, own.job_id(), own.file_token()), "trained").ok());
   const Artifact stored = client(Role::kSubmit).List(own.job_id()).value().at(0);
   const auto is_refused = [&](FileClient caller) {
+    v1::LocateBlocksRequest locate;
+    *locate.mutable_access() = caller.options().access;
+    *locate.mutable_artifact() = stored;
+    locate.add_hashes(HashOfBlock("trained"));
+    const auto located =
+        FileChannel(caller.options()).Call(&FileChannel::Stub::AsyncLocateBlocks, locate);
     return absl::IsPermissionDenied(caller.List(own.job_id()).status()) &&
-           absl::IsPermissionDenied(caller.Download(stored, files_.In("got"))) &&
+           absl::IsPermissionDenied(located.status()) &&
+           absl::IsPermissionDenied(DownloadFiles(caller, stored, files_.In("got"))) &&
            absl::IsPermissionDenied(upload(std::move(caller), "forged"));
   };
   EXPECT_TRUE(is_refused(client(Role::kWorker)));
@@ -140,7 +147,8 @@ TEST_F(SecuredServer, OnlyAJobsOwnWorkersAndSubmittersTouchItsFiles) {
   v1::Job ended;
   ASSERT_TRUE(Cancel("own", &ended).ok());
   EXPECT_TRUE(is_refused(client(Role::kWorker, own.job_id(), own.file_token())));
-  ASSERT_TRUE(client(Role::kSubmit).Download(stored, files_.In("got")).ok());
+  FileClient submitter = client(Role::kSubmit);
+  ASSERT_TRUE(DownloadFiles(submitter, stored, files_.In("got")).ok());
   EXPECT_EQ(ContentsOf(files_.In("got/weights")), "trained");
 }
 

@@ -189,6 +189,18 @@ TEST_F(RestartsTest, ARestartWaitsForTheSaveOfALeavingWorker) {
   EXPECT_EQ(job().futile_restarts, 0);
 }
 
+TEST_F(RestartsTest, OnlyASilentDownloadRunsIntoTheStartTimeout) {
+  AddWorkers(1);
+  Submit(1, 1);
+  for (int i = 0; i < 4; ++i) {
+    Pass(50);
+    Feed(input::DownloadAdvanced{job().id});
+  }
+  EXPECT_EQ(job().state, JobState::kStarting);
+  Pass(61);
+  EXPECT_THAT(job().reason, HasSubstr("a download that has stalled"));
+}
+
 TEST_F(RestartsTest, ADrainWaitsForASaveUpToTheLimit) {
   AddWorkers(2);
   Submit(1, 1);

@@ -24,6 +24,7 @@
 #include "core/clock.h"
 #include "core/spec/data_paths.h"
 #include "core/status.h"
+#include "platform/ca_bundle.h"
 
 namespace gg {
 
@@ -40,19 +41,6 @@ constexpr uint64_t kProgressBytes = 64 << 10;
 constexpr uint64_t kMaxRemoteBytes = uint64_t{1} << 50;
 constexpr long kMaxRedirects = 10;
 constexpr size_t kMaxTokenBytes = 64 << 10;
-
-// A libcurl that comes with the wheel knows only the path of the machine that built it.
-std::string FindCaBundle() {
-  for (const char* variable : {"SSL_CERT_FILE", "CURL_CA_BUNDLE"}) {
-    const char* path = std::getenv(variable);
-    if (path != nullptr && *path != '\0') return path;
-  }
-  for (const char* path : {"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
-                           "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"}) {
-    if (access(path, R_OK) == 0) return path;
-  }
-  return "";
-}
 
 std::optional<uint64_t> ByteCount(absl::string_view text) {
   uint64_t count = 0;

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Decides which of a job's stored artifacts can go. Each function takes them in the order of
+// StoreLayout::List, and returns some of them.
+// Thread-safety: pure functions.
+#ifndef GOSSIPGRAD_FILES_RETENTION_H_
+#define GOSSIPGRAD_FILES_RETENTION_H_
+
+#include <string>
+#include <vector>
+
+#include "files/artifact.h"
+
+namespace gg {
+
+// Returns the checkpoints of built-in jobs and scripts, but for `spared` and the newest other one of each training.
+std::vector<Artifact> OlderCheckpoints(std::vector<Artifact> stored, const std::string& spared);
+
+// Returns the parts that can no longer belong to the newest whole checkpoint of a DDP program, or to
+// an unconfirmed save after it. A rank's part stays until that rank offers another, which reuses its blocks.
+std::vector<Artifact> OutdatedParts(std::vector<Artifact> stored, const Artifact& arrived);
+
+// Returns what the job can do without once `upload` is whole: earlier checkpoints, or all of them
+// after its final model.
+std::vector<Artifact> DisplacedBy(const Artifact& upload, std::vector<Artifact> stored);
+
+// Returns whether the other ranks' parts or shards of `artifact` are stored too.
+bool IsWholeIn(const Artifact& artifact, const std::vector<Artifact>& stored);
+// Returns the names of the model's shards that are not stored.
+std::vector<std::string> MissingShards(const Artifact& model, const std::vector<Artifact>& stored);
+
+// Returns whether one worker would upload both, the one after it has given up the other.
+bool AreSuccessiveUploads(const Artifact& one, const Artifact& other);
+
+}  // namespace gg
+
+#endif  // GOSSIPGRAD_FILES_RETENTION_H_

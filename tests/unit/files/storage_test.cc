@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "absl/strings/str_replace.h"
+#include "absl/time/clock.h"
+#include "files/storage/disk_storage.h"
+#include "files/storage/s3_signature.h"
+
+namespace gg {
+namespace {
+
+// botocore has computed the expected values.
+TEST(S3Signature, IsThatOfAwsOwnLibrary) {
+  const auto sign = [](const s3::UnsignedUrl& url) {
+    const absl::Time time = absl::FromCivil(absl::CivilDay(2013, 5, 24), absl::UTCTimeZone());
+    return s3::SignUrl(url, {"ID", "se/cret", "to+ken="}, "eu-west-1", time, kSignedUrlLife);
+  };
+  EXPECT_THAT(
+      sign({"PUT", "https://b.example:9000", "/a b/ü+", {}, {{"content-length", "5"}}}),
+      testing::EndsWith("=7f8d0af8bd79bf60d7e9953de8d60685cf20640dfedc23d1123e5733b5e6f91b"));
+  EXPECT_THAT(
+      sign({"GET",
+            "https://b.example:9000",
+            "/",
+            {{"prefix", "a b/"}, {"list-type", "2"}, {"delete", ""}}}),
+      testing::EndsWith("=ea7d833f7bb5638a733779bb5d12ce5038b66d185aefb23816c0e0f433238f3f"));
+}
+
+TEST(DiskStorage, AUrlServesForOneObjectAndDirectionUntilItExpires) {
+  DiskStorage disk("unused", "secret");
+  const std::string url = disk.Sign(ObjectUse::kRead, "job/key", 5).value();
+  EXPECT_EQ(disk.Verify(url, absl::Now()).value().key, "job/key");
+  EXPECT_FALSE(disk.Verify(url, absl::Now() + absl::Minutes(16)).ok());
+  for (const std::string& forged :
+       {url + "2", absl::StrReplaceAll(url, {{"GET", "PUT"}}), std::string()})
+    EXPECT_FALSE(disk.Verify(forged, absl::Now()).ok()) << forged;
+}
+
+}  // namespace
+}  // namespace gg
