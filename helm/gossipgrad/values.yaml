@@ -126,6 +126,9 @@ coordinator:
     # -- Annotations of the claim
     # @schema {$ref: strings}
     annotations: {}
+  # -- s3://BUCKET[/PREFIX] for scripts, checkpoints and models; empty = the volume. Give AWS's variables in `extraEnvFrom`, or a role in `serviceAccount.annotations`
+  # @schema {pattern: '^(s3://[A-Za-z0-9._-]+(/.*)?)?$'}
+  filesBucket: ""
   backup:
     # -- Claim for a CronJob's backups of the store, one new file per run; empty = no backups
     # @schema {$ref: optionalName}
@@ -486,6 +489,10 @@ networkPolicy:
   # -- Extra NetworkPolicy egress rules for workers and runs
   # @schema {$ref: egress}
   workerEgress: []
+  # -- Egress rules by which the coordinator, workers and runs reach `coordinator.filesBucket`, if it is set
+  # @schema {$ref: egress}
+  bucketEgress:
+    - ports: [{protocol: TCP, port: 443}]
 
 # Prometheus Operator objects, and dashboards for Grafana's sidecar.
 monitoring:

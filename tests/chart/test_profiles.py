@@ -126,3 +126,11 @@ def test_only_workers_that_run_scripts_reach_each_other_on_the_ports_that_torch_
     workers = [{"podSelector": spec["podSelector"]}]
     assert {"ports": ports, "from": workers} in spec["ingress"]
     assert {"ports": ports, "to": workers} in spec["egress"]
+
+
+@pytest.mark.parametrize("bucket", ["", "s3://models/our team"])
+def test_a_bucket_reaches_the_coordinator_and_opens_each_policy(bucket):
+    objects = render("networkpolicy", flags=(f"--set=coordinator.filesBucket={bucket}",))
+    https = {"ports": [{"protocol": "TCP", "port": 443}]}
+    assert [https in item["spec"]["egress"] for item in objects if item["kind"] == "NetworkPolicy"] == [bool(bucket)] * 3
+    assert (f"'--files-bucket={bucket}'" in str(objects)) == bool(bucket)

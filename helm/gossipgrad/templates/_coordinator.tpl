@@ -8,6 +8,9 @@
 - --listen=0.0.0.0:{{ .Values.coordinator.ports.grpc }}
 - --http-listen=0.0.0.0:{{ .Values.coordinator.ports.http }}
 - --store=/var/lib/gossipgrad/store.db
+{{- with .Values.coordinator.filesBucket }}
+- {{ printf "--files-bucket=%s" . | quote }}
+{{- end }}
 {{- end }}
 
 {{- define "gossipgrad.coordinator.env" }}{{ end }}

@@ -28,8 +28,16 @@ spec:
       from:
         {{- toYaml . | nindent 8 }}
     {{- end }}
+  {{- if .Values.coordinator.filesBucket }}
+  egress:
+    - ports: [{protocol: UDP, port: 53}, {protocol: TCP, port: 53}]
+    {{- with $policy.bucketEgress }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  {{- else }}
   # It calls nobody: workers and users come to it.
   egress: []
+  {{- end }}
 {{- range $component := list "worker" "run" }}
 {{- $isRun := eq $component "run" }}
 {{- $selector := ternary (include "gossipgrad.run.selectorLabels" $) (include "gossipgrad.selectorLabels" (list $ "worker")) $isRun }}
@@ -68,6 +76,9 @@ spec:
         - podSelector:
             matchLabels:
               {{- include "gossipgrad.selectorLabels" (list $ "coordinator") | nindent 14 }}
+    {{- with and $.Values.coordinator.filesBucket $policy.bucketEgress }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
     {{- with $policy.workerEgress }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
