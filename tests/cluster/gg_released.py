@@ -56,9 +56,9 @@ class ReleasedTeam(TeamAtHome):
         with contextlib.closing(sqlite3.connect(self.state / "store.db")) as store:
             store.executescript((directory / "store.sql").read_text())
 
-    def open(self):
+    def open(self, kept_days=36500):
         """Starts the coordinator, and points the users' settings at its port. Nobody logs in."""
-        self.serve("--keep-finished-days", 36500)  # The jobs are as old as their release.
+        self.serve("--keep-finished-days", kept_days)  # The jobs are as old as their release.
         for config in filter(Path.is_file, self.directory.glob("*/.config/**/*")):
             text = config.read_text().replace(self.recorded["address"], self.grpc)
             config.write_text(text.replace(self.recorded["directory"], str(self.directory)))

@@ -13,11 +13,12 @@ from harness.cluster import Cluster
 class Team(Cluster):
     def __init__(self, directory):
         super().__init__(BIN, directory)
-        shared = re.compile("XDG_|GGCTL_|GOSSIPGRAD_CACHE_DIR")
+        shared = re.compile("AWS_|XDG_|GGCTL_|GOSSIPGRAD_CACHE_DIR")
         self.environment = {key: value for key, value in self.environment.items() if not shared.match(key)}
         self.state = directory / "state"
         self.project = directory / "project"
         self.project.mkdir()
+        self.coordinator_variables = {}
 
     def security_flags(self, role):
         return []
@@ -28,7 +29,8 @@ class Team(Cluster):
 
     def serve(self, *flags):
         places = ("--listen", self.grpc or "127.0.0.1:0", "--http-listen", "127.0.0.1:0", "--state-dir", self.state)
-        self.spawn_daemon("gg-coordinator", "coordinator", *places, "--settle-seconds", 0.2, *flags)
+        flags = (*places, "--settle-seconds", 0.2, *flags)
+        self.spawn_daemon("gg-coordinator", "coordinator", *flags, variables=self.coordinator_variables)
         self.grpc = self.addresses("coordinator")["grpc"]
 
     def open(self, *flags):

@@ -69,6 +69,15 @@ class OldestRelease(ReleasedTest):
     def test_members_jobs_and_files_stay(self):
         self.take_over(self.enterContext(ReleasedTeam(FIXTURES / "0.3.0", self.folder / "team")))
 
+    def test_kept_days_count_from_a_restore(self):
+        team = self.enterContext(ReleasedTeam(FIXTURES / "0.4.0", self.folder / "team"))
+        (team.state / "store.db").write_bytes(gzip.decompress((team.directory / "snapshot.gz").read_bytes()))
+        team.open(kept_days=1)
+        team.kill("coordinator")
+        team.serve("--keep-finished-days", 1)
+        team.add_worker("box1")
+        self.assertEqual((team.pull("done") / "model.pt").read_text(), "weights\n")
+
 
 @CTest(label="data", overlaps=True)
 class AllReleases(ReleasedTest):
