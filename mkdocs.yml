@@ -75,6 +75,7 @@ nav:
           - torchrun and srun: torchrun.md
       - security.md
       - checkpoints.md
+      - bucket.md
       - elasticity.md
       - stops.md
       - cuda.md
