@@ -30,8 +30,7 @@ def slowed(process, stopped=0.18, running=0.02):
         thread.join()
 
 
-@CTest(label="data", timeout=900)
-class Stragglers(ClusterTest):
+class StragglerTest(ClusterTest):
 
     def status(self, cluster):
         return json.loads(cluster.ggctl("describe", "job", "small", "-o", "json").stdout)["status"]
@@ -62,6 +61,20 @@ class Stragglers(ClusterTest):
     def steps(self, cluster, worker):
         return Page(cluster.workers[worker]).total("gossipgrad_steps_total")
 
+
+@CTest(overlaps=True)
+class InjectedStraggler(StragglerTest):
+    def test_the_job_names_it_leaves_lock_step_and_gives_its_samples_to_the_others(self):
+        flags = [("--fail-points", f"step=sleep({ms})") for ms in (30, 200, 30)]
+        with Daemons(3, "--lease-seconds", "30", worker_flags=flags) as cluster:
+            self.submit(cluster)
+            self.wait_until_named(cluster, "w1")
+            wait_for(lambda: self.shares(cluster).get("w1", 64) < 48, "a smaller share for it", 120, every=0.2)
+            wait_for(lambda: self.steps(cluster, 0) > self.steps(cluster, 1) + 50, "steps without it", every=0.2)
+
+
+@CTest(label="data", timeout=900)
+class Stragglers(StragglerTest):
     def test_the_others_take_over_its_samples_and_give_them_back(self):
         with Daemons(3, "--lease-seconds", "30") as cluster:
             self.submit(cluster)

@@ -69,11 +69,17 @@ class TenEpochs(ClusterTest):
 
 
 @CTest(label="train", timeout=600)
-class MainJob(TenEpochs):
-    def test_four_workers_reach_ninety_percent(self):
-        average, replicas = self.accuracy(4)
-        self.assertGreaterEqual(average, 90)
-        self.assertLessEqual(max(replicas) - min(replicas), 0.3, replicas)
+class MainJob(ClusterTest):
+    def test_four_workers_gossip_shuffle_agree_and_reach_ninety_percent(self):
+        result = self.result("-f", EXAMPLE, "--workers", 4, seconds=600)
+        self.assertLessEqual(result["epochs"], 10)
+        # A busy host may skip some exchanges and shuffles.
+        self.assertGreater(result["sent_bytes_per_step"], 0.5 * 4 * result["parameter_count"])
+        self.assertGreater(result["ring_messages_per_step"], 0.1)
+        self.assertLess(result["consensus_distance"], 0.01 * result["parameter_norm"])
+        self.assertGreaterEqual(result["test_accuracy"], 0.9)
+        replicas = result["replica_accuracy"]
+        self.assertLessEqual(max(replicas) - min(replicas), 0.003, replicas)
 
 
 @CTest(label="sweep", timeout=2400)
