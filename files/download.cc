@@ -151,8 +151,10 @@ absl::StatusOr<MergedFiles> DownloadDirectory(FileClient& client,
                                               const std::vector<Artifact>& parts,
                                               const fs::path& path,
                                               const std::vector<fs::path>& similar) {
-  const DownloadPlan plan{(fs::path(".") / path).parent_path() / (".pull-" + IdOfParts(parts)),
-                          similar};
+  // The pull of a newer checkpoint takes the same place, and so removes what an interrupted one has left.
+  const std::string staging =
+      absl::StrCat(".pull-", parts[0].job_id(), IsOutput(parts[0]) ? "-model" : "");
+  const DownloadPlan plan{(fs::path(".") / path).parent_path() / staging, similar};
   return DownloadTree(client, parts, plan, [&](const fs::path& built, const FileList&) {
     return MoveIntoPlace(built, path);
   });

@@ -30,7 +30,7 @@ std::set<std::string> HashesIn(const HashedFiles& files) {
 FileList::Entry& LocalFiles::Add(const std::string& path, const std::string& source,
                                  const FileStamp& stamp) {
   sources_.push_back(source);
-  hashed_[path].stamp = stamp;
+  hashed_[path] = {stamp, ChangedNanosOf(source), ""};
   FileList::Entry& entry = *list_.add_entries();
   entry.set_path(path);
   entry.set_bytes(stamp.bytes);
@@ -79,7 +79,9 @@ absl::Status LocalFiles::HashBlocks(const HashOptions& options) {
   for (int index = 0; index < list_.entries_size(); ++index) {
     FileList::Entry& entry = *list_.mutable_entries(index);
     const auto stored = options.stored.find(entry.path());
-    if (stored != options.stored.end() && stored->second.stamp == hashed_[entry.path()].stamp) {
+    const HashedFile& now = hashed_[entry.path()];
+    if (stored != options.stored.end() && stored->second.stamp == now.stamp &&
+        stored->second.changed_nanos == now.changed_nanos) {
       entry.set_hashes(stored->second.hashes);
       for (const FileBlock& block : BlocksOf(entry)) places_[block.hash] = {index, block.offset};
     } else {

@@ -20,13 +20,14 @@ namespace gg {
 
 struct HashedFile {
   FileStamp stamp;
-  std::string hashes;  // As in FileList.
+  int64_t changed_nanos = 0;  // `cp -p` changes a file and keeps its stamp.
+  std::string hashes;         // As in FileList.
 };
 using HashedFiles = std::map<std::string, HashedFile>;  // By path.
 
 struct HashOptions {
   Links links = Links::kFollow;  // With kKeep, times are kept too.
-  // The coordinator has these. They are not read again while their stamps last, nor are their blocks copied.
+  // The coordinator has these. They are not read again while they are unchanged, nor are their blocks copied.
   HashedFiles stored = {};
   // If set, the blocks are copied to this directory's disk, so that the files may change afterwards.
   std::filesystem::path copy_to = {};

@@ -12,6 +12,7 @@
 #include "absl/time/clock.h"
 #include "core/clock.h"
 #include "core/status.h"
+#include "files/bucket_records.h"
 #include "files/packing.h"
 #include "files/retention.h"
 #include "files/tree.h"
@@ -145,6 +146,20 @@ uint64_t FileStore::DisplacedBytes() const {
   return own_bytes + disk_blocks_.BytesOnlyOf(displaced);
 }
 
+uint64_t FileStore::BytesOfSave(const Artifact& artifact) const {
+  const std::optional<CheckpointPart> own = ParsePartName(artifact.name());
+  if (!own.has_value()) return artifact.listed_bytes();
+  std::vector<Artifact> known = layout_.List(artifact.job_id());
+  for (const auto& [digest, offer] : offers_) known.push_back(offer);
+  uint64_t bytes = 0;
+  for (const Artifact& other : known) {
+    if (other.job_id() == artifact.job_id() &&
+        ParsePartName(other.name()).value_or(CheckpointPart()).id == own->id)
+      bytes += other.listed_bytes();
+  }
+  return bytes;
+}
+
 absl::Status FileStore::CheckRoom(const Artifact& artifact, uint64_t bytes,
                                   uint64_t displaced_bytes) {
   // Blocks arrive meanwhile, so they count by their reservations.
@@ -158,7 +173,7 @@ absl::Status FileStore::CheckRoom(const Artifact& artifact, uint64_t bytes,
   }
   const std::string no_room = "has no room for " + InMiB(bytes);
   if (BytesLeft(needed, displaced_bytes) > options_.max_bytes) {
-    const uint64_t whole = std::max(bytes, artifact.listed_bytes());
+    const uint64_t whole = std::max(bytes, BytesOfSave(artifact));
     if (whole > options_.max_bytes) {
       return absl::ResourceExhaustedError(
           absl::StrCat("the coordinator has no room for ", InMiB(whole),
@@ -189,6 +204,11 @@ absl::Status FileStore::MakeRoom(const Artifact& artifact, uint64_t bytes) {
   for (const fs::path& job : ChildrenOf(layout_.jobs()))
     Discard(OlderCheckpoints(layout_.List(job.filename()), ""));
   if (CheckRoom(artifact, bytes, DisplacedBytes()).ok()) return absl::OkStatus();
+  // The end of the training has overtaken these checkpoints.
+  for (const auto& [digest, offer] : std::map(offers_)) {
+    if (artifact.is_final() && offer.job_id() == artifact.job_id() && !IsOutput(offer))
+      Discard(layout_.StagingOf(offer));
+  }
   DropPins(absl::ZeroDuration());  // A save matters more than the download of an older one.
   return CheckRoom(artifact, bytes, DisplacedBytes());
 }
@@ -305,9 +325,7 @@ absl::StatusOr<v1::PutChunkResponse> FileStore::CommitIfWhole(const Artifact& ar
         layout_.StagingOf(artifact).ReadRecord(artifact);
     if (!record.ok())
       return absl::UnavailableError(record.status().message());  // Another call has ended it.
-    const std::string bytes = record->SerializeAsString();
-    GG_RETURN_IF_ERROR(options_.bucket->Write(record->keys().record_key(),
-                                              Mac(secret_, {"record", bytes}) + bytes));
+    GG_RETURN_IF_ERROR(WriteBucketRecord(*options_.bucket, secret_, *record));
   }
   MutexLock lock(&mu_);
   if (offers_.contains(DigestOf(artifact))) GG_RETURN_IF_ERROR(WithoutRetry(Commit(artifact, job)));
@@ -462,29 +480,31 @@ absl::StatusOr<std::set<std::string>> FileStore::Reconcile() {
   std::set<std::string> jobs;
   if (bucket_blocks_ == nullptr) return jobs;
   GG_ASSIGN_OR_RETURN(strays, bucket_blocks_->FindStrays());
-  std::set<std::string> stray_keys;
-  for (const StoredObject& stray : strays) stray_keys.insert(stray.key);
-  const auto is_stored = [&](const BlockKeys::Block& block) {
-    return stray_keys.contains(block.key()) || bucket_blocks_->HasStored(block.key());
-  };
-  std::vector<v1::BucketRecord> records;
-  for (const StoredObject& stray : strays) {
-    if (!BlockStore::IsRecordKey(stray.key)) continue;
-    std::string data;
-    GG_RETURN_IF_ERROR(options_.bucket->Read(stray.key, stray.bytes, data));
-    const std::string bytes(absl::ClippedSubstr(data, kMacBytes));
-    v1::BucketRecord record;
-    if (SameMac(data.substr(0, kMacBytes), Mac(secret_, {"record", bytes})) &&
-        record.ParseFromString(bytes) && std::ranges::all_of(record.keys().blocks(), is_stored))
-      records.push_back(std::move(record));
-  }
-  std::ranges::sort(records, {}, &v1::BucketRecord::begun_nanos);
+  GG_ASSIGN_OR_RETURN(const auto records, ReadStrayRecords(*bucket_blocks_, secret_, strays));
   for (const v1::BucketRecord& record : records) {
     GG_ASSIGN_OR_RETURN(const bool is_new, Adopt(record));
     if (is_new) jobs.insert(record.artifact().job_id());
   }
   bucket_blocks_->ReleaseStrays(strays, age);
   return jobs;
+}
+
+absl::Status FileStore::CheckBlocks() {
+  std::vector<Artifact> stored = layout_.List("");
+  for (const fs::path& job : ChildrenOf(layout_.jobs()))
+    std::ranges::move(layout_.List(job.filename()), std::back_inserter(stored));
+  for (const Artifact& artifact : stored) {
+    const absl::StatusOr<BlockStore*> blocks = BlocksHolding(artifact);
+    if (!blocks.ok()) continue;
+    const auto missing = (*blocks)->FindMissing(artifact);
+    if (!missing.ok() || missing->empty()) continue;
+    const std::string what = artifact.job_id().empty()
+                                 ? "a script"
+                                 : absl::StrCat(artifact.name(), " of job ", artifact.job_id());
+    return absl::DataLossError(
+        absl::StrCat((*blocks)->storage().name(), " lacks blocks of ", what));
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace gg

@@ -95,6 +95,8 @@ class FileStore {
   // Lists all blocks. It takes in the artifacts that only the bucket knows, as after a restore, and
   // gives the strays to Collect. Returns the ids of those artifacts' jobs.
   absl::StatusOr<std::set<std::string>> Reconcile();
+  // Call it after that. kDataLoss: a stored artifact lacks blocks, which its job's next upload sends again.
+  absl::Status CheckBlocks();
 
  private:
   struct Upload;
@@ -118,6 +120,8 @@ class FileStore {
   absl::StatusOr<bool> Adopt(const gossipgrad::v1::BucketRecord& record);
 
   uint64_t FreeDiskBytes() const;
+  // Returns the size of the artifact, with the other ranks' parts of it that are known so far.
+  uint64_t BytesOfSave(const Artifact& artifact) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   uint64_t DisplacedBytes() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   // The upload of `artifact` is counted already, and needs `bytes`.
   absl::Status CheckRoom(const Artifact& artifact, uint64_t bytes, uint64_t displaced_bytes)

@@ -125,7 +125,7 @@ std::vector<Artifact> StoreLayout::List(const std::string& job_id) const {
 
 absl::Status StoreLayout::LinkInto(const fs::path& copy) const {
   GG_RETURN_IF_ERROR(platform::MakeFolder(copy));
-  for (const absl::string_view name : {"secret", "archives", "jobs", "blocks"}) {
+  for (const absl::string_view name : {"secret", "bucket", "archives", "jobs", "blocks"}) {
     GG_ASSIGN_OR_RETURN(const FileTree tree, ListTree(root, std::string(name), Links::kFollow));
     for (const auto& [path, stamp] : tree) {
       std::error_code error;

@@ -52,6 +52,9 @@ struct StoreLayout {
   std::filesystem::path jobs() const { return root / "jobs"; }
   std::filesystem::path incoming() const { return root / "incoming"; }
   std::filesystem::path blocks() const { return root / "blocks"; }
+  std::filesystem::path bucket_name() const {
+    return root / "bucket";
+  }  // Of the last start with one.
   // "" stands for the archives, here and in List.
   std::filesystem::path OfJob(const std::string& job_id) const {
     return job_id.empty() ? root / "archives" : jobs() / job_id;

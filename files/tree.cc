@@ -94,6 +94,12 @@ std::string PortableTargetOf(const fs::path& link, const fs::path& root) {
   return is_within ? fs::proximate(target, link.parent_path(), no_link) : target;
 }
 
+int64_t ChangedNanosOf(const fs::path& path) {
+  struct stat about = {};
+  return lstat(path.c_str(), &about) == 0 ? absl::ToUnixNanos(absl::TimeFromTimespec(about.st_ctim))
+                                          : 0;
+}
+
 void SetModified(const fs::path& path, int64_t nanos) {
   const timespec time = absl::ToTimespec(absl::FromUnixNanos(nanos));
   const timespec both[] = {time, time};

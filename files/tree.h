@@ -44,6 +44,8 @@ std::vector<std::filesystem::path> ChildrenOf(const std::filesystem::path& direc
 // Returns what a link points to, or "". The copy of `root` will lie elsewhere, so a target within it
 // is made relative.
 std::string PortableTargetOf(const std::filesystem::path& link, const std::filesystem::path& root);
+// Returns when the inode last changed, which no program can set. It is 0 if that is not known.
+int64_t ChangedNanosOf(const std::filesystem::path& path);
 // Sets the modification time, that of a link itself too.
 void SetModified(const std::filesystem::path& path, int64_t nanos);
 // Returns the bytes that this process may still write to the disk of `path`.

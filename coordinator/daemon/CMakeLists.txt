@@ -7,7 +7,7 @@ gg_library(coordinator/daemon
 
 gg_binary(gg-coordinator
   FOLDER coordinator/daemon
-  SRCS main.cc
+  SRCS main.cc open_files.cc
   DEPS core core/metrics platform files files/storage telemetry telemetry/grpc coordinator/state coordinator/store coordinator/service web security security/grpc
   ABSL status statusor strings time)
 target_link_libraries(gg-coordinator PRIVATE gg_coordinator_daemon)

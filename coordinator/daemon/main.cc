@@ -18,6 +18,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/mutex.h"
 #include "coordinator/daemon/flags.h"
+#include "coordinator/daemon/open_files.h"
 #include "coordinator/daemon/state_directory.h"
 #include "coordinator/service/metrics/worker_reports.h"
 #include "coordinator/service/server.h"
@@ -27,7 +28,6 @@
 #include "core/fail_points.h"
 #include "core/status.h"
 #include "files/backup.h"
-#include "files/storage/s3_bucket.h"
 #include "files/store.h"
 #include "platform/end_signals.h"
 #include "platform/file_limit.h"
@@ -72,38 +72,6 @@ absl::StatusOr<std::string> PrepareDisk(const Flags& flags, Logger& log) {
   absl::StatusOr<std::string> ca = PrepareStateDirectory(flags.state_dir);
   GG_RETURN_IF_ERROR(Annotate(ca.status(), "--state-dir"));
   return ca;
-}
-
-// A cluster that has used its bucket starts without it too, since its running jobs need the coordinator.
-absl::Status TryBucket(FileStore& files, Logger& log) {
-  const BlockStore& bucket = *files.bucket_blocks();
-  absl::Status status = bucket.Probe();
-  if (!status.ok() && bucket.HeldBytes() == 0) return status;
-  // After a restore, no job may start from a checkpoint that the bucket has since replaced.
-  if (status.ok()) status = files.Reconcile().status();
-  if (!status.ok()) log.Warning(Annotate(status, "--files-bucket").message());
-  log.Info("keeping files in a bucket", {{"bucket", bucket.storage().name()}});
-  return absl::OkStatus();
-}
-
-// Jobs can run without files, so only a bucket that cannot be used is an error.
-absl::StatusOr<std::shared_ptr<FileStore>> OpenFiles(const Flags& flags, absl::Time restored,
-                                                     Logger& log) {
-  if (flags.store.empty() || flags.store == ":memory:" || !(flags.files_gib > 0)) return nullptr;
-  FileStoreOptions options{.directory = flags.store + ".files",
-                           .max_bytes = static_cast<uint64_t>(flags.files_gib * (1 << 30)),
-                           .keep_unknown = absl::Hours(24 * flags.keep_finished_days),
-                           .restored = restored};
-  if (!flags.files_bucket.empty()) {
-    GG_ASSIGN_OR_RETURN(options.bucket, OpenBucket(flags.files_bucket));
-  }
-  auto files = FileStore::Open(options);
-  if (!files.ok()) {
-    log.Warning(Annotate(files.status(), "no files are kept").message());
-    return nullptr;
-  }
-  if (options.bucket != nullptr) GG_RETURN_IF_ERROR(TryBucket(**files, log));
-  return *std::move(files);
 }
 
 // Returns the signal that ends the process.

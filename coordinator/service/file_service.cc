@@ -13,6 +13,7 @@
 #include "core/checkpoint_id.h"
 #include "core/status.h"
 #include "files/backup.h"
+#include "files/retention.h"
 #include "security/grpc/tls.h"
 #include "security/mac.h"
 
@@ -111,6 +112,8 @@ void FileServiceImpl::Collect() {
     next_reconciliation_ =
         RealClock().Now() + (changed.ok() ? kReconcileInterval : kReconcileRetry);
     status.Update(changed.status());
+    const absl::Status checked = changed.ok() ? store_->CheckBlocks() : absl::OkStatus();
+    if (!checked.ok()) loop_->options().log(true, checked.message());
   }
   if (status.ok() || RealClock().Now() < next_warning_) return;
   next_warning_ = RealClock().Now() + kBucketWarningInterval;
@@ -249,6 +252,8 @@ grpc::Status FileServiceImpl::ListArtifacts(grpc::ServerContext* context,
       if (archive.name() == job.archive) stored.push_back(std::move(archive));
     }
     for (const Artifact& artifact : stored) {
+      // An old ggctl would take an incomplete model for a whole one.
+      if (!request->takes_lists() && !MissingShards(artifact, stored).empty()) continue;
       GG_ASSIGN_OR_RETURN(*response->add_artifacts(),
                           request->takes_lists() ? artifact : store_->Packed(artifact));
     }

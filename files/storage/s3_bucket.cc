@@ -69,7 +69,8 @@ absl::Status ParseEndpoint(const std::string& url, Location& location) {
   if (!absl::StartsWithIgnoreCase(url, location.scheme) || host.empty() ||
       rest.find_first_of("@?# ") != absl::string_view::npos)
     return absl::InvalidArgumentError(
-        "AWS_ENDPOINT_URL must have the form https://HOST or http://HOST:PORT");
+        "AWS_ENDPOINT_URL, or the profile's endpoint_url, must have the form https://HOST or "
+        "http://HOST:PORT");
   // The signed Host header has no default port.
   location.host =
       absl::AsciiStrToLower(absl::StripSuffix(host, location.scheme == "http://" ? ":80" : ":443"));
@@ -93,7 +94,8 @@ absl::StatusOr<Location> Locate(const std::string& address) {
   location.region =
       first_of({Variable({"AWS_REGION", "AWS_DEFAULT_REGION"}), profile["region"], "us-east-1"});
   if (!IsHostLabel(location.region))
-    return absl::InvalidArgumentError("AWS_REGION must be a name such as eu-west-1");
+    return absl::InvalidArgumentError(
+        "AWS_REGION, or the profile's region, must be a name such as eu-west-1");
   // AWS's certificate does not cover a bucket with a dot in its name.
   const bool fits_aws_host = location.host.empty() && !absl::StrContains(location.bucket, '.');
   const std::string style = profile["s3.addressing_style"];

@@ -77,9 +77,13 @@ CURL* NewHandle() {
   return curl_easy_init();
 }
 
+std::string CaBundle() {
+  const std::string named = Variable({"AWS_CA_BUNDLE"});
+  return named.empty() ? FindCaBundle() : named;
+}
+
 void Configure(CURL* curl, Attempt& attempt) {
-  std::string ca_bundle = Variable({"AWS_CA_BUNDLE"});
-  if (ca_bundle.empty()) ca_bundle = FindCaBundle();
+  const std::string ca_bundle = CaBundle();
   if (!ca_bundle.empty()) curl_easy_setopt(curl, CURLOPT_CAINFO, ca_bundle.c_str());
   curl_easy_setopt(curl, CURLOPT_URL, attempt.request.url.c_str());
   curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, attempt.request.method.c_str());
@@ -106,8 +110,10 @@ absl::Status ErrorOfCurl(CURLcode code) {
       return absl::AbortedError("it does not answer");
     case CURLE_WRITE_ERROR:
       return absl::DataLossError("its answer is longer than expected");
-    case CURLE_PEER_FAILED_VERIFICATION:
     case CURLE_SSL_CACERT_BADFILE:
+      return absl::FailedPreconditionError("cannot read the certificates in " + CaBundle() +
+                                           "; check AWS_CA_BUNDLE");
+    case CURLE_PEER_FAILED_VERIFICATION:
       return absl::FailedPreconditionError(text +
                                            "; set AWS_CA_BUNDLE to the certificate of its CA");
     case CURLE_URL_MALFORMAT:

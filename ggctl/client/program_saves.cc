@@ -96,8 +96,14 @@ void HintProgramSaves(Session& session, const v1::Job& job) {
   if (!client.GetBrief(job.id()).ok()) return;  // TransferOptions needs a client that has called.
   // An observer may not list files.
   const auto artifacts = FileClient(TransferOptions(session, client)).List(job.id());
-  if (artifacts.ok() && !NewestUnconfirmedParts(*artifacts).empty())
-    session.Hint(UnconfirmedNote(job.spec().name()));
+  if (!artifacts.ok()) return;
+  // The job's own list may be older than a restored bucket.
+  if (const std::string whole = SaveName(NewestWholeParts(*artifacts)); !whole.empty()) {
+    session.Hint("that is " + whole);
+  } else if (std::ranges::any_of(*artifacts, &Artifact::is_final)) {
+    session.Hint("it has none; a model takes their place when room is short");
+  }
+  if (!NewestUnconfirmedParts(*artifacts).empty()) session.Hint(UnconfirmedNote(job.spec().name()));
 }
 
 }  // namespace gg

@@ -62,6 +62,8 @@ class InBucket(BucketTest):
         self.assertEqual(self.team.events("run", "UploadFailed"), [])
         self.assert_no_key_is_shown()
 
+        typo = ("--files-bucket", f"s3://{NAME}/typo")
+        self.assertRaisesRegex(Broken, "lacks blocks .* The files were in", self.restart_coordinator, *typo)
         self.restart_coordinator()
         self.assertIn("is in a bucket", self.team.ggctl("model", "pull", "run", code=None))
         self.restart_coordinator(*FLAG)

@@ -55,12 +55,11 @@ class Files(ShardedTest):
         self.assertEqual(self.team.events("run", "UploadFailed"), [])
         self.assertEqual(self.pull("checkpoint", code=None), [])
 
-    def test_a_save_that_can_never_fit_is_refused_before_its_first_byte(self):
-        self.team.open("--files-gib", 1 / 1024)
-        self.submit(1, 2 * MIB)
+    def test_a_save_that_can_never_fit_is_called_so(self):
+        self.team.open("--files-gib", 3 / 1024)
+        self.submit(2, 2 * MIB)
         self.order(1)
-        self.await_event("2.0 MiB, which can never fit")
-        self.assertEqual(self.blocks(), [])
+        self.await_event("4.0 MiB, which can never fit")
 
     def test_a_missing_shard_fails_the_pull_until_its_worker_has_delivered_it(self):
         self.team.open("--files-gib", 1 / 1024)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A job with default settings and a worker that runs only part of the time. No test here asserts a speed."""
+
 import contextlib
 import json
 import signal
@@ -31,7 +32,6 @@ def slowed(process, stopped=0.18, running=0.02):
 
 
 class StragglerTest(ClusterTest):
-
     def status(self, cluster):
         return json.loads(cluster.ggctl("describe", "job", "small", "-o", "json").stdout)["status"]
 
@@ -55,8 +55,11 @@ class StragglerTest(ClusterTest):
 
     def wait_until_named(self, cluster, worker):
         """A busy machine may make a straggler of another one first."""
-        wait_for(lambda: any(worker in message for message in self.events(cluster, "Straggler")),
-                 "the straggler's name", every=0.2)
+        wait_for(
+            lambda: any(worker in message for message in self.events(cluster, "Straggler")),
+            "the straggler's name",
+            every=0.2,
+        )
 
     def steps(self, cluster, worker):
         return Page(cluster.workers[worker]).total("gossipgrad_steps_total")
@@ -103,6 +106,7 @@ class Stragglers(StragglerTest):
 
     def test_the_others_go_back_for_the_samples_that_a_lost_straggler_had_left(self):
         with Daemons(3, "--lease-seconds", "300", worker_flags=[("--log-level", "debug")] * 3) as cluster:
+
             def logged(message, worker="w0"):
                 lines = cluster.log_of(worker).read_text().split("\n")[:-1]
                 return [int(json.loads(line)["epoch"]) for line in lines if f'"{message}"' in line]
@@ -110,13 +114,16 @@ class Stragglers(StragglerTest):
             self.submit(cluster)
             slow = cluster.process_of["w1"]
             with slowed(slow):
-                wait_for(lambda: all(logged("samples open", worker)[1:] for worker in ("w0", "w1", "w2")),
-                         "a view without lock step", every=0.1)
+                wait_for(
+                    lambda: all(logged("samples open", worker)[1:] for worker in ("w0", "w1", "w2")),
+                    "a view without lock step",
+                    every=0.1,
+                )
             slow.send_signal(signal.SIGSTOP)
             stopped_in = max(logged("samples dealt", "w1"))
             wait_for(lambda: max(logged("samples dealt")) > stopped_in + 2, "epochs without it", 30, every=0.1)
             # After the last of an epoch's 500 steps, the samples that it has left are those of the next.
-            step, = (worker["step"] for worker in self.status(cluster)["workers"] if worker["name"] == "w1")
+            (step,) = (worker["step"] for worker in self.status(cluster)["workers"] if worker["name"] == "w1")
             unfinished = stopped_in + 1 if step == 500 * stopped_in else stopped_in
             views = len(logged("samples open"))
             slow.kill()
@@ -132,8 +139,20 @@ class Stragglers(StragglerTest):
     def test_equal_workers_stay_in_lock_step_and_end_with_the_same_bits(self):
         # The sleep makes a run last longer than it takes to find a bottleneck.
         job = self.job(samples=24000)
-        runs = [self.start("local", "run", "-f", job, "--workers", 3, "-o", "json",
-                           env={"GOSSIPGRAD_FAIL_POINTS": f"step=50%sleep(20);seed={seed}"}) for seed in (1, 2)]
+        runs = [
+            self.start(
+                "local",
+                "run",
+                "-f",
+                job,
+                "--workers",
+                3,
+                "-o",
+                "json",
+                env={"GOSSIPGRAD_FAIL_POINTS": f"step=50%sleep(20);seed={seed}"},
+            )
+            for seed in (1, 2)
+        ]
         for run in runs:
             self.assertEqual(run.finish(120), 0, run.stderr())
         self.assertEqual(*(run.json()["model_checksum"] for run in runs))

@@ -75,6 +75,7 @@ absl::Status CheckpointKeeper::Start() {
   GG_ASSIGN_OR_RETURN(restored_, files_->List());
   whole_ = WithoutLogs(restored_);
   before_last_save_ = whole_;
+  rotation_ = Rotation(here_.rank == 0, restored_);
   if (!uploads_) forms_.Learn(whole_, 1);
   if (here_.rank == 0 && number_ > 0) opens_.emplace(files_->parent(), whole_);
   has_started_ = true;
@@ -116,7 +117,6 @@ void CheckpointKeeper::Look() {
   const absl::StatusOr<FileTree> tree = files_->List();
   if (!tree.ok() && !absl::IsNotFound(tree.status())) WarnOnce(tree.status());
   const FileTree saved = WithoutLogs(tree.value_or(FileTree()));
-  if (tree.ok() && uploads_ && here_.rank == 0) rotation_.Observe(*tree);
   if (FileTree last = WithoutLogs(seen_.tree);
       is_settled_ && !WrittenSince(last, saved).empty() && !HasOnlyLogged(last, saved))
     before_last_save_ = std::move(last);
@@ -142,6 +142,7 @@ void CheckpointKeeper::Look() {
     is_complete = true;
     seen_.step = declared_->step;
   }
+  if (tree.ok() && uploads_) rotation_.Observe(*tree, is_settled_ || is_complete);
   own_bits_ = BitsOf(saved, has_ended, is_complete);
   if (is_stopping) ++looks_since_stop_;
   next_look_ = began + std::min(kPausePerLook * (RealClock().Now() - began), kMaxLookInterval);
@@ -175,6 +176,9 @@ absl::StatusOr<uint32_t> CheckpointKeeper::Tell(uint32_t bits) {
   const absl::Time began = RealClock().Now();
   const auto may_continue = [&]() -> absl::Status {
     Look();
+    if (has_ended_ && rounds_.has_old_members())
+      return absl::AbortedError(
+          "a worker of an older release says nothing after its program's end");
     if (IsStopping() && RealClock().Now() - began > kMemberSilence)
       return absl::DeadlineExceededError("another worker is silent");
     return MayContinue();
@@ -184,7 +188,7 @@ absl::StatusOr<uint32_t> CheckpointKeeper::Tell(uint32_t bits) {
     return absl::AbortedError("the other workers cannot confirm the last save");
   std::string news = rotation_.TakeNews();
   GG_ASSIGN_OR_RETURN(const uint32_t any, rounds_.Combine(bits, news, may_continue));
-  if (here_.rank > 0) rotation_.Apply(news);
+  rotation_.Apply(news);
   gave_last_word_ = (bits & SaveBits::kRunning) == 0 && (any & SaveBits::kRunning) != 0;
   any_bits_ = any;
   others_write_ |= (any & SaveBits::kChangedElsewhere) != 0;

@@ -75,7 +75,7 @@ class CheckpointKeeper {
   void RunAlone(const absl::Status& why);
   absl::Status Store(const Listing& listing);
   void StoreLast(CheckpointPart part);
-  // Returns what rank 0's program has deleted of these files on its own machine.
+  // Returns those of the files that the program has deleted on another machine.
   FileTree RotatedAway(const FileTree& tree) const;
   void Remove(const FileTree& rotated);
   absl::StatusOr<LocalFiles> Capture(const FileTree& tree, const FileTree& rotated) const;

@@ -107,7 +107,8 @@ absl::StatusOr<ProgramFiles::Restored> ProgramFiles::Fetch(FileClient& client,
     const auto found = files.find(path);
     if (found == files.end()) continue;
     const auto& [entry, rank] = found->second;
-    if (IsListed(parts[rank])) stored_[path] = {stamp, entry.hashes()};
+    if (IsListed(parts[rank]))
+      stored_[path] = {stamp, ChangedNanosOf(parent() / path), entry.hashes()};
     if (!entry.is_kept()) (rank == 0 ? restored.of_first : restored.of_others)[path] = stamp;
   }
   return restored;

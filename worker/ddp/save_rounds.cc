@@ -41,9 +41,12 @@ absl::StatusOr<uint32_t> SaveRounds::Combine(uint32_t own, std::string& news,
   GG_ASSIGN_OR_RETURN(
       const std::vector<std::string> words,
       Gather(has_old_members_ ? OldWordOf(own) : absl::StrCat(own, " ", news), may_continue));
-  news = has_old_members_ ? "" : words[0].substr(words[0].find(' ') + 1);
+  news.clear();
   uint32_t any = 0;
-  for (const std::string& word : words) any |= BitsOfWord(word);
+  for (const std::string& word : words) {
+    any |= BitsOfWord(word);
+    if (!has_old_members_) news += word.substr(word.find(' ') + 1);
+  }
   return any;
 }
 

@@ -48,7 +48,7 @@ class SaveRounds {
 
   // Every member must make the same calls. They wait until a member is lost or `may_continue` fails.
   absl::StatusOr<std::vector<std::string>> Gather(std::string own, MayContinue may_continue);
-  // `news` becomes that of rank 0, or empty if there are old members.
+  // `news` becomes that of all members in a row, or empty if there are old members.
   absl::StatusOr<uint32_t> Combine(uint32_t own, std::string& news, MayContinue may_continue);
 
  private:

@@ -127,6 +127,7 @@ TEST_F(ListedStoreTest, ADownloadOutlastsTheNextSave) {
 
 TEST_F(ListedStoreTest, ACheckpointGoesOnlyForAFinalModelWithAllItsShards) {
   Store(Make(Part(1), "abc"));
+  EXPECT_EQ(Missing(Make(Part(2), "bcf")).value(), "f");  // The training ends during this upload.
   Offer model = Make(kModelArtifact, "d");
   Offer shard = Make("shard-0.1", "e");
   EXPECT_TRUE(absl::IsResourceExhausted(Missing(model).status()));

@@ -29,6 +29,20 @@ TEST(LocalFiles, OnlyACopyOutlastsTheNextSave) {
   EXPECT_EQ(data, "first");
 }
 
+TEST(LocalFiles, AFileThatKeepsItsSizeAndTimeIsHashedAgain) {
+  const TestFolder saves;
+  saves.Write("last", "first");
+  const FileTree tree = ListTree(saves.path(), "", Links::kKeep).value();
+  const HashedFiles stored = HashAll(saves).hashed();
+  do {  // The kernel's clock for files is coarse.
+    saves.Write("last", "other");
+    SetModified(saves.In("last"), tree.at("last").modified_nanos);
+  } while (ChangedNanosOf(saves.In("last")) == stored.at("last").changed_nanos);
+  EXPECT_TRUE(LocalFiles::Hash(saves.path(), tree, {.stored = stored})
+                  .value()
+                  .HasBlock(HashOfBlock("other")));
+}
+
 TEST(TreeBuilder, ContinuesAndKeepsEqualFilesApart) {
   const TestFolder source;
   const TestFolder here;
