@@ -92,8 +92,8 @@ absl::StatusOr<Beside> OpenBeside(const std::string& path, unsigned int mode) {
         absl::StrCat(path, ": exists and is not a regular file, choose another name"));
   }
   std::string beside = absl::StrCat(path, ".", getpid(), ".tmp");
-  unlink(beside.c_str());  // What a killed process has left may have a wider mode.
-  const int file = open(beside.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+  const int file =
+      open(beside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, mode);
   if (file < 0) return Failed(path, "cannot be written", errno);
   return Beside{std::move(beside), file};
 }
