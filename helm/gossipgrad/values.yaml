@@ -127,7 +127,7 @@ coordinator:
     # @schema {$ref: strings}
     annotations: {}
   # -- s3://BUCKET[/PREFIX] for scripts, checkpoints and models; empty = the volume. Give AWS's variables in `extraEnvFrom`, or a role in `serviceAccount.annotations`
-  # @schema {pattern: '^(s3://[A-Za-z0-9._-]+(/.*)?)?$'}
+  # @schema {pattern: '^(s3://[A-Za-z0-9._-]+(/.*)?)?$', examples: ['s3://checkpoints/team']}
   filesBucket: ""
   backup:
     # -- Claim for a CronJob's backups of the store, one new file per run; empty = no backups

@@ -12,6 +12,7 @@ coordinator:
   podDisruptionBudget: {enabled: true}
   service: {type: LoadBalancer}
   persistence: {storageClass: fast, annotations: {example.com/backup: daily}}
+  filesBucket: s3://checkpoints/vision
   backup: {existingClaim: backups}
   extraArgs: [--lease-seconds=10]
 worker:
