@@ -6,4 +6,3 @@ gg_library(rdma
   EXT verbs
   ABSL cleanup function_ref memory status statusor strings span time)
 add_subdirectory(check)
-add_subdirectory(fake)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// libibverbs as a table of functions, so that a program starts where the library is not, and rdma/fake can stand in for all
+// libibverbs as a table of functions, so that a program starts where the library is not, and tests/support/fake_rdma can stand in for all
 // of it. The only header that shows types of verbs; nothing outside of this folder includes it.
 //
 // Thread-safety: a value that is not changed once it is in use; its functions are as thread-safe as verbs' own.

@@ -7,7 +7,7 @@ add_executable(gg_worker_odd
   "${PROJECT_SOURCE_DIR}/worker/daemon/main.cc" "${PROJECT_SOURCE_DIR}/telemetry/build_version.cc" odd_worker.cc)
 target_compile_definitions(gg_worker_odd PRIVATE "GG_VERSION=\"${PROJECT_VERSION}-odd\"")
 target_link_options(gg_worker_odd PRIVATE LINKER:--allow-multiple-definition)
-gg_link(gg_worker_odd PRIVATE "worker/daemon;rdma/fake" "" "strings")
+gg_link(gg_worker_odd PRIVATE "worker/daemon;tests/support/fake_rdma" "" "strings")
 set_target_properties(gg_worker_odd PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
 gg_sanitizer_defaults(gg_worker_odd)
 gg_part_needs(monitoring gg_worker_odd)

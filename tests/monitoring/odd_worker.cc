@@ -8,9 +8,9 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "rdma/fake/fabric.h"
 #include "rdma/load_verbs.h"
 #include "rdma/memlock.h"
+#include "tests/support/fake_rdma/fabric.h"
 
 namespace gg::rdma {
 

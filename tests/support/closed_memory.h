@@ -21,7 +21,7 @@
 #include <vector>
 
 #include "core/sync.h"
-#include "rdma/fake/fabric.h"
+#include "tests/support/fake_rdma/fabric.h"
 #include "worker/transport/transport.h"
 
 namespace gg {

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The memory of the GPU of tests/support/cuda_on_host, for the cards of rdma/fake.
+// The memory of the GPU of tests/support/cuda_on_host, for the cards of tests/support/fake_rdma.
 // Thread-safety: thread-safe.
 #ifndef GOSSIPGRAD_TESTS_SUPPORT_GPU_OF_CARDS_H_
 #define GOSSIPGRAD_TESTS_SUPPORT_GPU_OF_CARDS_H_
 
-#include "rdma/fake/fabric.h"
 #include "tests/support/cuda_on_host/card.h"
+#include "tests/support/fake_rdma/fabric.h"
 
 namespace gg {
 

@@ -11,7 +11,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
-#include "worker/transport/inproc/inproc_transport.h"
+#include "tests/support/inproc/inproc_transport.h"
 #include "worker/transport/transport.h"
 
 namespace gg {

@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
+#include "tests/support/inproc/inproc_transport.h"
 #include "tests/support/sim_worker.h"
-#include "worker/transport/inproc/inproc_transport.h"
 #include "worker/transport/transport.h"
 
 namespace gg {

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 if(TARGET gg_test_threads)
-  set(deps core core/schedule core/metrics kernels/reference worker/arena worker/optim worker/exchange worker/transport/inproc)
+  set(deps core core/schedule core/metrics kernels/reference worker/arena worker/optim worker/exchange tests/support/inproc)
   set(sizes)
   if(GG_SANITIZE)  # less than half the time: 1, 2, 3, 5 and 8 workers
     set(sizes ENV "GTEST_FILTER=-*_p4:*_p6:*_p7:*_p9")
@@ -15,7 +15,7 @@ if(TARGET gg_test_threads)
     target_link_libraries(exchange_cuda_on_host_test PRIVATE cuda_on_host)
   endif()
   if(TARGET cuda_on_host AND TARGET gg_worker_transport_verbs)
-    gg_test(exchange_gpu_direct_test SRCS gpu_direct_test.cc DEPS ${deps} rdma rdma/fake worker/transport/verbs SUPPORT threads LABELS cuda)
+    gg_test(exchange_gpu_direct_test SRCS gpu_direct_test.cc DEPS ${deps} rdma tests/support/fake_rdma worker/transport/verbs SUPPORT threads LABELS cuda)
     target_link_libraries(exchange_gpu_direct_test PRIVATE cuda_on_host)
   endif()
 endif()

@@ -10,7 +10,7 @@ gg_test_code(rdma_suite)
 
 gg_test(conformance_rdma_fake_test
   SRCS $<TARGET_OBJECTS:rdma_suite> fake_instance.cc
-  DEPS core rdma rdma/fake SUPPORT rdma
+  DEPS core rdma tests/support/fake_rdma SUPPORT rdma
   LABELS conformance)
 gg_test(conformance_rdma_verbs_test
   SRCS $<TARGET_OBJECTS:rdma_suite> verbs_instance.cc locked_memory_test.cc
@@ -27,6 +27,6 @@ gg_test(conformance_rdma_gpu_test
   LABELS gpu)
 gg_test(conformance_rdma_gpu_on_host_test
   SRCS gpu_transfer_test.cc verbs_suite.cc gpu_fake_instance.cc
-  DEPS core rdma rdma/fake kernels SUPPORT rdma
+  DEPS core rdma tests/support/fake_rdma kernels SUPPORT rdma
   LABELS cuda)
 target_link_libraries(conformance_rdma_gpu_on_host_test PRIVATE cuda_on_host)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "rdma/fake/fabric.h"
 #include "tests/conformance/rdma/verbs_suite.h"
+#include "tests/support/fake_rdma/fabric.h"
 #include "tests/support/gpu_of_cards.h"
 
 namespace gg::rdma {

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-if(NOT GG_BUILD_TESTS OR NOT TARGET gg_worker_transport_inproc)  # a build of other components alone
+if(NOT GG_BUILD_TESTS OR NOT TARGET gg_tests_support_inproc)  # a build of other components alone
   return()
 endif()
 # The suite is compiled once and linked with the transport of each program.
@@ -9,28 +9,28 @@ gg_test_code(transport_suite)
 set(suite $<TARGET_OBJECTS:transport_suite>)
 gg_test(conformance_transport_inproc_test
   SRCS inproc_instance.cc ${suite}
-  DEPS core worker/transport worker/transport/inproc
+  DEPS core worker/transport tests/support/inproc
   ABSL strings time
   LABELS conformance)
 if(TARGET gg_worker_transport_verbs)
   gg_test(conformance_transport_verbs_test
     SRCS verbs_fake_instance.cc ${suite}
-    DEPS core worker/transport worker/transport/inproc worker/transport/verbs rdma rdma/fake SUPPORT rdma
+    DEPS core worker/transport tests/support/inproc worker/transport/verbs rdma tests/support/fake_rdma SUPPORT rdma
     ABSL strings time
     LABELS conformance TIMEOUT 300)
   gg_test(conformance_transport_verbs_device_test
     SRCS verbs_device_instance.cc ${suite}
-    DEPS core worker/transport worker/transport/inproc worker/transport/verbs rdma SUPPORT rdma
+    DEPS core worker/transport tests/support/inproc worker/transport/verbs rdma SUPPORT rdma
     ABSL strings time
     LABELS verbs TIMEOUT 600)
   gg_test(conformance_transport_verbs_device_faults_test
     SRCS verbs_device_faults_test.cc verbs_faults.cc transport_suite.cc
-    DEPS core worker/transport worker/transport/inproc worker/transport/verbs rdma rdma/fake SUPPORT rdma
+    DEPS core worker/transport tests/support/inproc worker/transport/verbs rdma tests/support/fake_rdma SUPPORT rdma
     ABSL strings time
     LABELS verbs TIMEOUT 300)
   gg_test(conformance_transport_verbs_faults_test
     SRCS verbs_breaks_test.cc verbs_fabrics_test.cc verbs_memory_test.cc verbs_peers_test.cc verbs_rails_test.cc verbs_twins_test.cc verbs_faults.cc transport_suite.cc
-    DEPS core worker/transport worker/transport/inproc worker/transport/verbs rdma rdma/fake SUPPORT rdma
+    DEPS core worker/transport tests/support/inproc worker/transport/verbs rdma tests/support/fake_rdma SUPPORT rdma
     ABSL strings time
     LABELS conformance TIMEOUT 300)
 endif()
@@ -71,7 +71,7 @@ gg_test(conformance_transport_grpc_secured_test
 if(TARGET gg_worker_transport_verbs)
   gg_test(conformance_transport_verbs_grpc_test
     SRCS verbs_grpc_instance.cc ${suite}
-    DEPS core security worker/transport worker/transport/grpc worker/transport/verbs rdma rdma/fake SUPPORT rdma
+    DEPS core security worker/transport worker/transport/grpc worker/transport/verbs rdma tests/support/fake_rdma SUPPORT rdma
     ABSL strings time
     LABELS conformance TIMEOUT 300)
 endif()

@@ -5,7 +5,7 @@
 #include <memory>
 
 #include "tests/conformance/transport/transport_suite.h"
-#include "worker/transport/inproc/inproc_transport.h"
+#include "tests/support/inproc/inproc_transport.h"
 
 namespace gg {
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "absl/strings/str_cat.h"
-#include "rdma/fake/fabric.h"
 #include "tests/conformance/transport/inproc_world.h"
 #include "tests/conformance/transport/verbs_world.h"
+#include "tests/support/fake_rdma/fabric.h"
 
 namespace gg {
 namespace {

@@ -15,10 +15,10 @@
 #include <string>
 #include <vector>
 
-#include "rdma/fake/fabric.h"
 #include "tests/conformance/transport/transport_suite.h"
+#include "tests/support/fake_rdma/fabric.h"
+#include "tests/support/inproc/inproc_transport.h"
 #include "tests/support/watched_transport.h"
-#include "worker/transport/inproc/inproc_transport.h"
 #include "worker/transport/verbs/verbs_transport.h"
 
 namespace gg {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "rdma/fake/fabric.h"
 #include "tests/conformance/transport/grpc_secured_world.h"
 #include "tests/conformance/transport/grpc_world.h"
 #include "tests/conformance/transport/verbs_world.h"
+#include "tests/support/fake_rdma/fabric.h"
 #include "tests/support/rdma_ends.h"
 
 namespace gg {

@@ -7,7 +7,7 @@
 
 #include <string>
 
-#include "rdma/fake/fabric.h"
+#include "tests/support/fake_rdma/fabric.h"
 #include "tests/support/ggctl_result.h"
 
 namespace gg {

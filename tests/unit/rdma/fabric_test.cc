@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What only the fake can show: errors on demand, and that nothing is left behind.
-#include "rdma/fake/fabric.h"
+#include "tests/support/fake_rdma/fabric.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

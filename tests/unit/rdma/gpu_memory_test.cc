@@ -7,8 +7,8 @@
 
 #include <string>
 
-#include "rdma/fake/fabric.h"
 #include "rdma/verbs_table.h"
+#include "tests/support/fake_rdma/fabric.h"
 #include "tests/support/test_files.h"
 
 namespace gg::rdma {

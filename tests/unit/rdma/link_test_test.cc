@@ -12,7 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/clock.h"
 #include "rdma/check/link_end.h"
-#include "rdma/fake/fabric.h"
+#include "tests/support/fake_rdma/fabric.h"
 
 namespace gg::rdma {
 namespace {

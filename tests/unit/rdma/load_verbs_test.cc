@@ -6,8 +6,8 @@
 
 #include <cerrno>
 
-#include "rdma/fake/fabric.h"
 #include "rdma/verbs_table.h"
+#include "tests/support/fake_rdma/fabric.h"
 
 namespace gg::rdma {
 namespace {

@@ -6,7 +6,7 @@
 
 #include <string>
 
-#include "rdma/fake/fabric.h"
+#include "tests/support/fake_rdma/fabric.h"
 
 namespace gg::rdma {
 namespace {

@@ -6,7 +6,7 @@
 
 #include <string>
 
-#include "worker/transport/inproc/inproc_transport.h"
+#include "tests/support/inproc/inproc_transport.h"
 
 namespace gg {
 namespace {

@@ -18,9 +18,9 @@
 #include "absl/strings/str_cat.h"
 #include "proto/codec/job_spec_codec.h"
 #include "proto/codec/view_codec.h"
+#include "tests/support/inproc/inproc_transport.h"
 #include "worker/daemon/workloads.h"
 #include "worker/job/job_runner.h"
-#include "worker/transport/inproc/inproc_transport.h"
 
 namespace gg {
 

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "rdma/fake/fabric.h"
-#include "worker/transport/inproc/inproc_transport.h"
+#include "tests/support/fake_rdma/fabric.h"
+#include "tests/support/inproc/inproc_transport.h"
 
 namespace gg {
 namespace {

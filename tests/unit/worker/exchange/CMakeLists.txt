@@ -4,5 +4,5 @@ gg_test(exchange_parts_test
        mailbox_connection_test.cc mailbox_test.cc metrics_test.cc partners_ahead_test.cc peer_health_test.cc receipt_guard_test.cc
        registry_test.cc round_notes_test.cc share_ledger_test.cc sign_owner_test.cc units_test.cc
   DEPS core core/schedule core/metrics kernels/reference worker/arena worker/collective worker/optim worker/exchange worker/transport
-       worker/transport/inproc
+       tests/support/inproc
   SUPPORT threads LABELS unit TIMEOUT 600)

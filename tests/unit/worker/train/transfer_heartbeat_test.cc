@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "absl/time/clock.h"
-#include "worker/transport/inproc/inproc_transport.h"
+#include "tests/support/inproc/inproc_transport.h"
 
 namespace gg {
 namespace {

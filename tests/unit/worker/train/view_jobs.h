@@ -12,9 +12,9 @@
 #include <string>
 #include <vector>
 
+#include "tests/support/inproc/inproc_transport.h"
 #include "tests/unit/worker/train/trainer_jobs.h"
 #include "worker/train/trainer.h"
-#include "worker/transport/inproc/inproc_transport.h"
 
 namespace gg {
 

@@ -6,5 +6,5 @@ if(TARGET gg_worker_transport_grpc)
 endif()
 if(TARGET gg_worker_transport_verbs)
   gg_test(worker_transport_verbs_test SRCS verbs/pair_address_test.cc verbs/rail_rests_test.cc verbs/record_test.cc verbs/registered_memory_test.cc
-    DEPS core rdma rdma/fake worker/transport/verbs LABELS unit)
+    DEPS core rdma tests/support/fake_rdma worker/transport/verbs LABELS unit)
 endif()

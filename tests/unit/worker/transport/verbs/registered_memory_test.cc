@@ -9,7 +9,7 @@
 #include <fstream>
 #include <string>
 
-#include "rdma/fake/fabric.h"
+#include "tests/support/fake_rdma/fabric.h"
 
 namespace gg::verbs {
 namespace {

@@ -5,7 +5,7 @@
 #include <cerrno>
 #include <utility>
 
-#include "rdma/fake/state.h"
+#include "tests/support/fake_rdma/state.h"
 
 namespace gg::rdma {
 namespace {

@@ -3,8 +3,8 @@
 // The fake's objects, each of which begins with verbs' own structure, and the rules by which requests are carried out.
 //
 // Thread-safety: everything is guarded by FabricState's monitor but what verbs' structures hold, which is written once.
-#ifndef GOSSIPGRAD_RDMA_FAKE_STATE_H_
-#define GOSSIPGRAD_RDMA_FAKE_STATE_H_
+#ifndef GOSSIPGRAD_TESTS_SUPPORT_FAKE_RDMA_STATE_H_
+#define GOSSIPGRAD_TESTS_SUPPORT_FAKE_RDMA_STATE_H_
 
 #include <cerrno>
 #include <deque>
@@ -19,8 +19,8 @@
 #include "core/clock.h"
 #include "core/rng.h"
 #include "rdma/devices.h"
-#include "rdma/fake/fabric.h"
 #include "rdma/verbs_table.h"
+#include "tests/support/fake_rdma/fabric.h"
 
 namespace gg::rdma {
 
@@ -186,4 +186,4 @@ VerbsTable MakeFakeTable(const std::shared_ptr<FabricState>& state);
 
 }  // namespace gg::rdma
 
-#endif  // GOSSIPGRAD_RDMA_FAKE_STATE_H_
+#endif  // GOSSIPGRAD_TESTS_SUPPORT_FAKE_RDMA_STATE_H_

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "rdma/fake/fabric.h"
+#include "tests/support/fake_rdma/fabric.h"
 
 #include <algorithm>
 #include <cstring>
 #include <utility>
 
-#include "rdma/fake/state.h"
+#include "tests/support/fake_rdma/state.h"
 
 namespace gg::rdma {
 

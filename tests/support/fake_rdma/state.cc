@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "rdma/fake/state.h"
+#include "tests/support/fake_rdma/state.h"
 
 #include <unistd.h>
 

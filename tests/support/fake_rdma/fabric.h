@@ -16,8 +16,8 @@
 //  * a device of kEfaVendor has no link layer and no reliable connections.
 //
 // Thread-safety: thread-safe.
-#ifndef GOSSIPGRAD_RDMA_FAKE_FABRIC_H_
-#define GOSSIPGRAD_RDMA_FAKE_FABRIC_H_
+#ifndef GOSSIPGRAD_TESTS_SUPPORT_FAKE_RDMA_FABRIC_H_
+#define GOSSIPGRAD_TESTS_SUPPORT_FAKE_RDMA_FABRIC_H_
 
 #include <cstdint>
 #include <memory>
@@ -106,4 +106,4 @@ class FakeFabric {
 
 }  // namespace gg::rdma
 
-#endif  // GOSSIPGRAD_RDMA_FAKE_FABRIC_H_
+#endif  // GOSSIPGRAD_TESTS_SUPPORT_FAKE_RDMA_FABRIC_H_

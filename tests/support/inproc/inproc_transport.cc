@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/transport/inproc/inproc_transport.h"
+#include "tests/support/inproc/inproc_transport.h"
 
 #include <algorithm>
 #include <cstring>

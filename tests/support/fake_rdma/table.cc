@@ -11,7 +11,7 @@
 #include <cstring>
 #include <utility>
 
-#include "rdma/fake/state.h"
+#include "tests/support/fake_rdma/state.h"
 
 namespace gg::rdma {
 namespace {
