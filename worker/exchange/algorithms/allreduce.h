@@ -7,8 +7,8 @@
 //   allreduce-layerwise  one per unit of layers, begun when its gradient is there; the unit is
 //                        updated, with the rate of its own step, where it is next needed
 //
-// A step cannot go on without every worker: who does not answer within spec.collective_seconds ends
-// the job, by name.
+// A step cannot go on without every worker. If one is silent for spec.collective_seconds, the step
+// fails with its name, and the job regroups.
 //
 // Thread-safety: as ExchangeStrategy.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_ALLREDUCE_H_

@@ -17,9 +17,9 @@
 // it halves from step to step until no bit differs. With the hashes travel the numbers of rounds that
 // the members have left out (gossip_grad.h), and all go on with the largest.
 //
-// A step cannot go on without every member of the group: who does not answer within
-// spec.collective_seconds ends the job, by name. The closing and the periodic average are over all
-// workers.
+// A step cannot go on without every member of the group. If one is silent for
+// spec.collective_seconds, the step fails with its name, and the job regroups. The closing and the
+// periodic average are over all workers.
 //
 // Thread-safety: as ExchangeStrategy.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_GROUPED_H_

@@ -2,8 +2,8 @@
 //
 // What the methods that train alone for some steps and average models now and then have in common
 // (periodic-average, local-sgd, cocod): every gradient is applied where it was computed, and the average is
-// a collective over all workers, waited for or not. Who does not answer within spec.collective_seconds ends
-// the job, by name.
+// a collective over all workers, waited for or not. If one is silent for spec.collective_seconds,
+// the step fails with its name, and the job regroups.
 //
 // With an encoding what travels is the difference to the mean before, which all have the bits of: rounding
 // then costs a share of what the steps since have changed, not of the weights (docs/algorithms/encodings.md).

@@ -9,8 +9,8 @@
 //
 // What has come is looked at in every hook. The all-gathers begin in the order in which the next
 // forward pass needs the layers, first layer first. All replicas stay equal bit for bit. A step
-// cannot go on without every worker: who does not answer within spec.collective_seconds ends the
-// job, by name.
+// cannot go on without every worker. If one is silent for spec.collective_seconds, the step fails
+// with its name, and the job regroups.
 //
 // Source: Das et al., "Distributed Deep Learning Using Synchronous Stochastic Gradient Descent",
 // arXiv 1602.06709.
