@@ -45,7 +45,6 @@ class ABSL_SCOPED_LOCKABLE MutexLock {
 class CondVar {
  public:
   void NotifyAll() { cv_.notify_all(); }
-  void NotifyOne() { cv_.notify_one(); }
 
   // Waits until notified, until `timeout` has passed or spuriously. False when the timeout ended it.
   bool WaitFor(Mutex* mu, std::chrono::nanoseconds timeout) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu) {
