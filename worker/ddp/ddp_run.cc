@@ -27,6 +27,7 @@
 #include "worker/script/protocol/session.h"
 #include "worker/train/progress_meter.h"
 #include "worker/train/step_metrics.h"
+#include "worker/transport/trade_steps.h"
 
 namespace gg {
 namespace {
@@ -148,9 +149,8 @@ class DdpRun {
 
   // Another member's program may run for long yet. That member's lease ends this wait.
   absl::StatusOr<std::vector<std::string>> GatherAtEnd(std::string own) {
-    constexpr uint64_t kLastPass = uint64_t{1} << 31;  // Beyond those of the CheckpointKeeper.
-    return AllGather(*here().group, *parts_.clock, kLastPass, std::move(own), absl::Hours(24),
-                     [this] { return job_.orders.stop(); });
+    return AllGather(*here().group, *parts_.clock, trade_steps::kProgramEnd, std::move(own),
+                     absl::Hours(24), [this] { return job_.orders.stop(); });
   }
 
   absl::Status Start(const DdpHost& host) {

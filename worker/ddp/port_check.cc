@@ -17,6 +17,7 @@
 #include "core/status.h"
 #include "platform/network.h"
 #include "worker/elastic/all_gather.h"
+#include "worker/transport/trade_steps.h"
 
 namespace gg {
 namespace {
@@ -24,7 +25,6 @@ namespace {
 // A network plug-in may take some seconds to admit a new Pod.
 constexpr absl::Duration kPortTimeout = absl::Seconds(20);
 constexpr int kAttemptMs = 1000;
-constexpr uint64_t kFirstPortPass = (uint64_t{1} << 31) + 1;  // Beyond all others of a DDP job.
 
 using AddressInfo = std::unique_ptr<addrinfo, decltype(&freeaddrinfo)>;
 
@@ -92,7 +92,7 @@ absl::StatusOr<std::string> FindBlockedPorts(const JobView& here, const std::str
   };
   const PortListener listener = ListenAt(host);
   GG_ASSIGN_OR_RETURN(const auto addresses,
-                      gather(kFirstPortPass, absl::StrCat(host, " ", listener.port)));
+                      gather(trade_steps::kPortAddresses, absl::StrCat(host, " ", listener.port)));
   const Rank size = here.view.size();
   std::set<Rank> peers = {0};
   if (tries_neighbours) peers.insert({(here.rank + 1) % size, (here.rank + size - 1) % size});
@@ -118,7 +118,7 @@ absl::StatusOr<std::string> FindBlockedPorts(const JobView& here, const std::str
           "admits only the workers' own: open all TCP ports between them");
     }
   }
-  GG_ASSIGN_OR_RETURN(const auto findings, gather(kFirstPortPass + 1, finding));
+  GG_ASSIGN_OR_RETURN(const auto findings, gather(trade_steps::kPortFindings, finding));
   for (const std::string& found : findings) {
     if (!found.empty()) return found;
   }

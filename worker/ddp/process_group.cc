@@ -10,6 +10,7 @@
 #include "core/status.h"
 #include "platform/network.h"
 #include "worker/elastic/all_gather.h"
+#include "worker/transport/trade_steps.h"
 
 namespace gg {
 namespace {
@@ -33,8 +34,8 @@ absl::StatusOr<AgreedWorld> AgreeOnWorld(const JobView& here, const std::string&
   const int own_processes = processes;
   std::vector<std::string> all = {absl::StrCat("+0", processes, " ", port, " ", host)};
   if (here.group != nullptr) {
-    GG_ASSIGN_OR_RETURN(all,
-                        AllGather(*here.group, RealClock(), 0, all.front(), timeout, may_continue));
+    GG_ASSIGN_OR_RETURN(all, AllGather(*here.group, RealClock(), trade_steps::kWorldAgreement,
+                                       all.front(), timeout, may_continue));
   }
   ScriptWorld world;
   int size = 0;

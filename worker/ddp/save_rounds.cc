@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "worker/elastic/all_gather.h"
+#include "worker/transport/trade_steps.h"
 
 namespace gg {
 namespace {
@@ -31,9 +32,10 @@ uint32_t BitsOfWord(const std::string& word) {
 absl::StatusOr<std::vector<std::string>> SaveRounds::Gather(std::string own,
                                                             MayContinue may_continue) {
   if (group_ == nullptr) return std::vector{std::move(own)};
-  group_->Expire(Channel::kTrade, ++pass_);
+  const uint64_t pass = trade_steps::kFirstSaveRound + passes_++;
+  group_->Expire(Channel::kTrade, pass);
   // A silent member's lease ends this wait, through `may_continue`.
-  return AllGather(*group_, RealClock(), pass_, std::move(own), absl::Hours(24), may_continue);
+  return AllGather(*group_, RealClock(), pass, std::move(own), absl::Hours(24), may_continue);
 }
 
 absl::StatusOr<uint32_t> SaveRounds::Combine(uint32_t own, std::string& news,

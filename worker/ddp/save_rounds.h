@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Lets the members of a DDP job tell each other, round after round, what state their files are in.
-// Thread-safety: thread-compatible. It uses Channel::kTrade from pass 1 on.
+// Thread-safety: thread-compatible. It uses Channel::kTrade (trade_steps.h).
 #ifndef GOSSIPGRAD_WORKER_DDP_SAVE_ROUNDS_H_
 #define GOSSIPGRAD_WORKER_DDP_SAVE_ROUNDS_H_
 
@@ -54,7 +54,7 @@ class SaveRounds {
  private:
   PeerGroup* const group_;
   const bool has_old_members_;
-  uint64_t pass_ = 0;
+  uint64_t passes_ = 0;
 };
 
 }  // namespace gg

@@ -25,6 +25,7 @@
 #include "worker/script/replica/script_signs.h"
 #include "worker/script/replica/shared_arena.h"
 #include "worker/script/script_stepper.h"
+#include "worker/transport/trade_steps.h"
 
 namespace gg {
 namespace {
@@ -341,7 +342,7 @@ class ScriptWorkload final : public Workload {
   // Serves the gathers by which the scripts of the first view make their models equal.
   absl::Status AwaitOpen() {
     absl::Status broken;  // the first members will not all meet again
-    for (uint64_t pass = 0;; ++pass) {
+    for (uint64_t pass = trade_steps::kFirstOpeningGather;; ++pass) {
       GG_RETURN_IF_ERROR(session_.Await(options_.may_continue));
       if (session_.parked_in(ScriptRequest::kOpen)) return absl::OkStatus();
       absl::StatusOr<std::vector<std::string>> all = std::vector{session_.request().blob};

@@ -60,7 +60,7 @@ enum class Channel : uint16_t {
   kExchange = 1,  // gradients, weights, momentum; step = round of the exchange, block = unit
   kCollective =
       2,       // phases of an all-reduce; step = running number of the collective, block = phase
-  kTrade = 3,  // samples on the ring; what step and block mean: worker/trade/ring_link.h
+  kTrade = 3,  // the sample ring, or the messages of a script or DDP job (trade_steps.h)
   kPair = 4,   // what two ends of a transport agree on (worker/transport/verbs/control_line.h)
 };
 

@@ -16,6 +16,7 @@
 #include "worker/exchange/collective_numbers.h"
 #include "worker/exchange/finite.h"
 #include "worker/transport/member_name.h"
+#include "worker/transport/trade_steps.h"
 
 namespace gg {
 namespace {
@@ -28,7 +29,9 @@ constexpr uint64_t kFinalMeeting = uint64_t{1} << 57;
 constexpr uint64_t kExitedMeeting = uint64_t{1} << 58;
 // The collective numbers of one meeting.
 constexpr uint64_t kArrivalPass = 0, kConfirmationPass = 1, kMeanPass = 2, kStopPass = 3;
-constexpr uint64_t kGatherPass = 4, kPassesPerMeeting = 8;
+constexpr uint64_t kGatherPass = 4;
+static_assert(kGatherPass < trade_steps::kPerMeeting);
+static_assert(kExitedMeeting * trade_steps::kPerMeeting <= trade_steps::kFirstStatePost);
 constexpr absl::Duration kMeetingPoll = absl::Milliseconds(50);
 constexpr size_t kMaxMembersNamed = 4;
 
@@ -121,7 +124,7 @@ absl::Status ScriptMeetings::Barrier(uint64_t pass, absl::Duration timeout, bool
     return hopeless.ok() && now < deadline ? now + kMeetingPoll : absl::InfinitePast();
   });
   absl::Status met = among_all.GoRound(
-      meeting_ * kPassesPerMeeting + pass, absl::InfiniteFuture(),
+      meeting_ * trade_steps::kPerMeeting + pass, absl::InfiniteFuture(),
       [] { return Dissemination::Message(); },
       [](const Dissemination::Message&) { return absl::OkStatus(); });
   if (!absl::IsDeadlineExceeded(met)) return met;
@@ -140,7 +143,7 @@ absl::Status ScriptMeetings::Assemble(absl::Duration timeout) {
 
 void ScriptMeetings::Leave() {
   MoveTo(meeting_ + 1);
-  group_->Expire(Channel::kTrade, meeting_ * kPassesPerMeeting);
+  group_->Expire(Channel::kTrade, meeting_ * trade_steps::kPerMeeting);
 }
 
 absl::Status ScriptMeetings::Mean(Device& device, ParamArena& arena, absl::Duration timeout) {
@@ -149,7 +152,7 @@ absl::Status ScriptMeetings::Mean(Device& device, ParamArena& arena, absl::Durat
   if (AveragesInPieces(device, arena)) {
     BlockingMean::Outcome outcome;
     const PiecewiseMean pieces{
-        mean_, device, *group_, clock_, meeting_ * kPassesPerMeeting + kMeanPass, timeout};
+        mean_, device, *group_, clock_, meeting_ * trade_steps::kPerMeeting + kMeanPass, timeout};
     const absl::Status status = pieces.Run({weights, buffers}, outcome).status();
     return IsDiverged(status) ? absl::AbortedError(status.message()) : status;
   }
@@ -158,7 +161,8 @@ absl::Status ScriptMeetings::Mean(Device& device, ParamArena& arena, absl::Durat
                       mean_.Prepare(device, *group_, weights.size() + buffers.size()));
   std::ranges::copy(buffers, std::ranges::copy(weights, values.begin()).out);
   GG_RETURN_IF_ERROR(
-      mean_.Run(clock_, meeting_ * kPassesPerMeeting + kMeanPass, clock_.Now() + timeout).status);
+      mean_.Run(clock_, meeting_ * trade_steps::kPerMeeting + kMeanPass, clock_.Now() + timeout)
+          .status);
   if (!AllFinite(values)) return absl::AbortedError("a member's weights are not finite");
   std::ranges::copy(values.first(weights.size()), weights.begin());
   std::ranges::copy(values.subspan(weights.size()), buffers.begin());
@@ -182,11 +186,12 @@ absl::StatusOr<std::vector<std::string>> ScriptMeetings::Gather(std::string own,
 
 absl::StatusOr<std::vector<std::string>> ScriptMeetings::GatherAtOnce(std::string own,
                                                                       absl::Duration timeout) {
-  absl::StatusOr<std::vector<std::string>> all = AllGather(
-      *group_, clock_, meeting_ * kPassesPerMeeting + kGatherPass, std::move(own), timeout, [this] {
-        const absl::Status aborted = mean_.aborted();
-        return aborted.ok() ? may_continue_() : aborted;
-      });
+  absl::StatusOr<std::vector<std::string>> all =
+      AllGather(*group_, clock_, meeting_ * trade_steps::kPerMeeting + kGatherPass, std::move(own),
+                timeout, [this] {
+                  const absl::Status aborted = mean_.aborted();
+                  return aborted.ok() ? may_continue_() : aborted;
+                });
   Leave();
   return all;
 }

@@ -7,6 +7,7 @@
 
 #include "core/clock.h"
 #include "core/little_endian.h"
+#include "worker/transport/trade_steps.h"
 
 namespace gg {
 
@@ -91,7 +92,7 @@ void ProgressGossip::Run() {
 }
 
 void ProgressGossip::Listen(Link& link) {
-  Tag tag{Channel::kTrade, kFirstTag, 0};
+  Tag tag{Channel::kTrade, trade_steps::kFirstProgress, 0};
   {
     MutexLock lock(&state_->monitor.mu);
     if (std::exchange(link.receiving, true)) return;
@@ -114,7 +115,7 @@ void ProgressGossip::Listen(Link& link) {
 }
 
 void ProgressGossip::Tell(Link& link) {
-  Tag tag{Channel::kTrade, kFirstTag, 0};
+  Tag tag{Channel::kTrade, trade_steps::kFirstProgress, 0};
   {
     MutexLock lock(&state_->monitor.mu);
     if (link.sending || link.up_to_date) return;

@@ -4,7 +4,7 @@
 // sends at most one message per kInterval, to rank + 2^k for each k in turn, so the numbers spread
 // also while the job thread is blocked. Nobody waits for them: they may be out of date, never ahead.
 //
-// Messages are on Channel::kTrade, which a script job has no other use for, from kFirstTag on.
+// Messages are on Channel::kTrade (trade_steps.h).
 // Thread-safety: thread-safe.
 #ifndef GOSSIPGRAD_WORKER_SCRIPT_COLLECTIVES_PROGRESS_GOSSIP_H_
 #define GOSSIPGRAD_WORKER_SCRIPT_COLLECTIVES_PROGRESS_GOSSIP_H_
@@ -27,7 +27,6 @@ class ProgressGossip {
     kTopics,
   };
   static constexpr absl::Duration kInterval = absl::Milliseconds(200);
-  static constexpr uint64_t kFirstTag = uint64_t{1} << 62;
 
   // `group` must outlive this.
   explicit ProgressGossip(PeerGroup& group);

@@ -9,6 +9,7 @@
 #include "core/clock.h"
 #include "core/little_endian.h"
 #include "worker/elastic/model_handover.h"
+#include "worker/transport/trade_steps.h"
 
 namespace gg {
 namespace {
@@ -90,7 +91,7 @@ class StateFeed::Node : public std::enable_shared_from_this<Node> {
           if (count != nullptr) --count->under_way[post->topic];
         };
       };
-      const uint64_t number = kFirstTag + child.posts++;
+      const uint64_t number = trade_steps::kFirstStatePost + child.posts++;
       const bool has_body = !post->body.empty();
       group_->Send(child.rank, {Channel::kTrade, number, 0}, post->header, sent(!has_body));
       if (has_body)
@@ -103,7 +104,7 @@ class StateFeed::Node : public std::enable_shared_from_this<Node> {
   // Block 0 is the header, and block 1 the body.
   void Expect(const std::shared_ptr<FeedPost>& post, uint32_t block) {
     listening_ = true;
-    group_->Recv(parent_, {Channel::kTrade, kFirstTag + received_, block},
+    group_->Recv(parent_, {Channel::kTrade, trade_steps::kFirstStatePost + received_, block},
                  block == 0 ? Bytes(post->header) : post->body_bytes(),
                  [self = shared_from_this(), post, block](const absl::Status& status) {
                    MutexLock lock(&self->monitor_.mu);

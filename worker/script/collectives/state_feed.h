@@ -4,7 +4,7 @@
 // and the transport's threads pass the posts on, so a busy member holds up nobody below it. A post
 // is dropped where several of its topic are still under way.
 //
-// Messages are on Channel::kTrade, from kFirstTag on. Thread-safety: thread-safe.
+// Messages are on Channel::kTrade (trade_steps.h). Thread-safety: thread-safe.
 #ifndef GOSSIPGRAD_WORKER_SCRIPT_COLLECTIVES_STATE_FEED_H_
 #define GOSSIPGRAD_WORKER_SCRIPT_COLLECTIVES_STATE_FEED_H_
 
@@ -21,7 +21,6 @@ class StateFeed {
  public:
   // kReply goes the other way: rank 1 posts it, and rank 0 takes it.
   enum Topic : size_t { kBuffers, kTracked, kReply, kTopics };
-  static constexpr uint64_t kFirstTag = uint64_t{1} << 61;
 
   // `group` must outlive this. Only one feed of a group may be used, since tags must not repeat.
   explicit StateFeed(PeerGroup& group);
