@@ -10,15 +10,18 @@ import sqlite3
 from pathlib import Path
 
 from gg_team import Team
+from harness.bucket import NAME
 
 FIXTURES = Path(__file__).resolve().parent / "state_directories"
 TEST_ONLY = ".test-only"  # The suffix of each file that holds a key.
 TOKEN_ADDRESS = 1  # The positions of fields in a join token.
 TOKEN_CERTIFICATE = 3
+BUCKET_PREFIX = "released"
+BUCKET_FLAG = ("--files-bucket", f"s3://{NAME}/{BUCKET_PREFIX}")
 
 
-def releases(without=None):
-    found = sorted(path for path in FIXTURES.iterdir() if path.is_dir() and path.name != without)
+def releases(without=()):
+    found = sorted(path for path in FIXTURES.iterdir() if path.is_dir() and path.name not in without)
     assert found, f"{FIXTURES} has no release"
     return found
 
@@ -36,7 +39,7 @@ class TeamAtHome(Team):
     """Starts each daemon in its home directory, so that /proc/self/cwd is a machine's own disk."""
 
     def spawn(self, name, *command, **options):
-        return super().spawn(name, *command, cwd=self.home(name)["HOME"], **options)
+        return super().spawn(name, *command, **{"cwd": self.home(name)["HOME"], **options})
 
 
 class ReleasedTeam(TeamAtHome):
@@ -56,9 +59,9 @@ class ReleasedTeam(TeamAtHome):
         with contextlib.closing(sqlite3.connect(self.state / "store.db")) as store:
             store.executescript((directory / "store.sql").read_text())
 
-    def open(self, kept_days=36500):
+    def open(self, *flags, kept_days=36500):
         """Starts the coordinator, and points the users' settings at its port. Nobody logs in."""
-        self.serve("--keep-finished-days", kept_days)  # The jobs are as old as their release.
+        self.serve("--keep-finished-days", kept_days, *flags)  # The jobs are as old as their release.
         for config in filter(Path.is_file, self.directory.glob("*/.config/**/*")):
             text = config.read_text().replace(self.recorded["address"], self.grpc)
             config.write_text(text.replace(self.recorded["directory"], str(self.directory)))

@@ -13,7 +13,17 @@ from pathlib import Path
 
 from gg_certificate_dates import redate
 from gg_daemons import wait_for
-from gg_released import FIXTURES, TEST_ONLY, TOKEN_CERTIFICATE, TeamAtHome, edit_token, holder_name
+from gg_released import (
+    BUCKET_FLAG,
+    BUCKET_PREFIX,
+    FIXTURES,
+    TEST_ONLY,
+    TOKEN_CERTIFICATE,
+    TeamAtHome,
+    edit_token,
+    holder_name,
+)
+from harness.bucket import Bucket
 from test_upgrade import JOB, dump
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -93,6 +103,27 @@ def add_what_0_4_0_added(team):
     pause(team, "ddp")
 
 
+def save_snapshot(team, file):
+    team.ggctl("admin", "snapshot", "--out", file.name)
+    file.with_name(f"{file.name}.gz{TEST_ONLY}").write_bytes(gzip.compress((team.directory / file.name).read_bytes()))
+
+
+def record_bucket(team, release):
+    """Records a model in a bucket, a snapshot that knows it, and a later checkpoint that only the bucket knows."""
+    with Bucket(team) as bucket:
+        team.kill("coordinator")
+        team.coordinator_variables = bucket.variables
+        team.serve(*BUCKET_FLAG)
+        team.shell("in-bucket", "echo blocks >model.pt", "--wait", model__output="model.pt")
+        program = "echo waits; until [ -e ~/go ]; do sleep 1; done" + DDP_PROGRAM
+        team.shell("later", program, checkpoint__folder="saved")
+        team.await_log("later", "waits")
+        save_snapshot(team, release / "bucket-snapshot")
+        (team.directory / "box2/go").touch()
+        pause(team, "later")
+        bucket.rclone("copy", bucket.remote(BUCKET_PREFIX), release / "objects")
+
+
 def check_paths(name, content):
     for path in (ROOT, Path(sys.prefix), Path.home()):
         assert f"{path}/".encode() not in content, f"{name} names {path}"
@@ -126,8 +157,7 @@ def record(version):
             add_what_0_4_0_added(team)
         add_jobs(team)
         jobs = [job["metadata"]["name"] for job in json.loads(team.ggctl("get", "jobs", "-o", "json"))["items"]]
-        team.ggctl("admin", "snapshot", "--out", "snapshot")
-        (release / f"snapshot.gz{TEST_ONLY}").write_bytes(gzip.compress((team.directory / "snapshot").read_bytes()))
+        save_snapshot(team, release / "snapshot")
         team.kill("coordinator")
         team.kill("box1")
         save(team, release)
@@ -142,6 +172,8 @@ def record(version):
         team.ggctl("resume", "paused")
         team.ggctl("wait", "paused")
         team.ggctl("model", "pull", "paused", "--out", release / "resumed.safetensors")
+        if version not in ("0.3.0", "0.4.0"):
+            record_bucket(team, release)
     print(f"written: {release}")
 
 

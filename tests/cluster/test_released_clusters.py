@@ -7,7 +7,8 @@ import json
 import shutil
 
 from gg_cluster import ClusterTest, CTest
-from gg_released import FIXTURES, ReleasedTeam, releases
+from gg_released import BUCKET_FLAG, BUCKET_PREFIX, FIXTURES, ReleasedTeam, releases
+from harness.bucket import Bucket
 
 REFUSED = 77  # gg-worker's exit code.
 
@@ -28,7 +29,7 @@ def weights(file):
 
 
 class ReleasedTest(ClusterTest):
-    def for_each_release(self, check, without=None):
+    def for_each_release(self, check, without=()):
         for release in releases(without):
             with self.subTest(release=release.name), ReleasedTeam(release, self.folder / release.name) as team:
                 check(team)
@@ -82,7 +83,7 @@ class OldestRelease(ReleasedTest):
 @CTest(label="data", overlaps=True)
 class AllReleases(ReleasedTest):
     def test_members_jobs_and_files_stay(self):
-        self.for_each_release(self.take_over, without="0.3.0")
+        self.for_each_release(self.take_over, without=["0.3.0"])
 
     def test_a_snapshot_restores_the_cluster(self):
         self.for_each_release(self.restore)
@@ -96,7 +97,7 @@ class AllReleases(ReleasedTest):
         self.assert_jobs_are_as_recorded(team)
 
     def test_what_0_4_0_added_stays(self):
-        self.for_each_release(self.use_additions, without="0.3.0")
+        self.for_each_release(self.use_additions, without=["0.3.0"])
 
     def use_additions(self, team):
         team.open()
@@ -109,3 +110,18 @@ class AllReleases(ReleasedTest):
         team.ggctl("resume", "ddp")
         team.ggctl("wait", "ddp", "--timeout", "2m")
         self.assertEqual((team.pull("ddp") / "model.pt").read_text(), "saved on box1 with a secret for tests\n")
+
+    def test_files_in_a_bucket_stay(self):
+        self.for_each_release(self.use_bucket, without=["0.3.0", "0.4.0"])
+
+    def use_bucket(self, team):
+        shutil.rmtree(team.state)
+        team.state.mkdir()
+        (team.state / "store.db").write_bytes(gzip.decompress((team.directory / "bucket-snapshot.gz").read_bytes()))
+        with Bucket(team) as bucket:
+            bucket.rclone("copy", team.directory / "objects", bucket.remote(BUCKET_PREFIX))
+            team.coordinator_variables = bucket.variables
+            team.open(*BUCKET_FLAG)
+            self.assertEqual((team.pull("in-bucket") / "model.pt").read_text(), "blocks\n")
+            team.ggctl("checkpoint", "pull", "later", "--out", "later/")
+            self.assertEqual([file.read_text() for file in team.directory.glob("later/**/state")], ["saved on box2\n"])
