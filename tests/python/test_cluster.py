@@ -105,7 +105,8 @@ def test_the_loader_the_ends_of_rounds_and_evaluation_are_counted():
         "[([0 for _ in loader], time.sleep(1)) for _ in j.rounds()]"
     )
     result, _ = local_run(2, [sys.executable, "-c", code], exchange__algorithm="none")
-    assert result["evaluation_ratio"] == pytest.approx(1 / (1 + result["train_seconds"]), abs=0.15)
+    # A busy host only lengthens the sleeps. progress_meter_test.cc has the exact ratio, with injected times.
+    assert 0.7 / (1 + result["train_seconds"]) < result["evaluation_ratio"] < 1
     assert min(result["phase_seconds"][phase] for phase in ("data", "comm_wait")) > 0.3  # each is 1 s on average
 
 

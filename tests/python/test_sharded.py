@@ -80,7 +80,8 @@ def test_a_checkpoint_resumes_under_torchrun_on_fewer_machines(tmp_path):
 @pytest.mark.long
 def test_only_a_slow_link_changes_a_bit(tmp_path):
     exact = launch(tmp_path, TORCHRUN, "padded", processes=2)["padded"]
-    fast, slow = (on_two_machines(tmp_path, mbit, "padded", script=sharded.__file__)["padded"] for mbit in (0, 4))
+    fast = on_two_machines(tmp_path, 0, "padded", script=sharded.__file__, INJECTED_SECONDS="5")["padded"]
+    slow = on_two_machines(tmp_path, 4, "padded", script=sharded.__file__)["padded"]
     assert "staying on FSDP" in fast["said"]
     assert fast["weights"] == exact["weights"]
     assert "compressing gradients" in slow["said"]

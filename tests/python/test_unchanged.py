@@ -147,7 +147,7 @@ def test_many_ranks_see_the_same_table():
 
 
 def test_a_fast_link_stays_on_ddp_bit_for_bit(tmp_path, ddp):
-    ours = on_two_machines(tmp_path, 0, "padded")["padded"]
+    ours = on_two_machines(tmp_path, 0, "padded", INJECTED_SECONDS="2")["padded"]
     assert ours["weights"] == ddp["padded"]["weights"]
     assert ours["said"].startswith("gossipgrad: staying on DDP: compression would save under a tenth")
 

@@ -8,7 +8,6 @@ import copy
 import gc
 import os
 import sys
-import time
 import weakref
 from pathlib import Path
 from unittest import mock
@@ -559,7 +558,7 @@ def padded():
     """Has as long a step as on a GPU, so that a link can be fast or slow beside it."""
     run = Run(network(256))
     for _ in range(14):
-        time.sleep(0.3)
+        unchanged.pad(0.3)
         run.step()
     return run
 

@@ -18,6 +18,7 @@ import sys
 import time
 import zlib
 from pathlib import Path
+from types import SimpleNamespace
 from unittest import mock
 
 import devices
@@ -689,10 +690,20 @@ def restarted():
     return run.train(steps=30)
 
 
+def pad(seconds):
+    """Sleeps. With INJECTED_SECONDS, it puts the clock of ggrun's step timer ahead by those instead."""
+    if "INJECTED_SECONDS" not in os.environ:
+        return time.sleep(seconds)
+    from gossipgrad._compression import timing
+
+    clock = timing.time.monotonic
+    timing.time = SimpleNamespace(monotonic=lambda: clock() + float(os.environ["INJECTED_SECONDS"]))
+
+
 def padded():
     """As long a step as on a GPU, so that a link can be fast or slow beside it."""
     run = Run()
-    return run.train(lambda: [time.sleep(0.05), run.step()], int(os.environ.get("STEPS", 40)))
+    return run.train(lambda: [pad(0.05), run.step()], int(os.environ.get("STEPS", 40)))
 
 
 def run_cases(cases):
