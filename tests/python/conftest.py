@@ -15,7 +15,7 @@ from fork_start import start_fork_server
 
 
 def pytest_configure(config):
-    config.addinivalue_line("markers", "long: runs in `scripts/test scripts gpu-scripts`")
+    config.addinivalue_line("markers", "long: runs in `scripts/test long`")
     config.addinivalue_line("markers", "plain: its scripts do not fork from a server")
     config.addinivalue_line("markers", "gpu(count, mock_only=False): its scripts get so many GPUs")
 
