@@ -10,6 +10,7 @@
 #include "core/memory_limit.h"
 #include "ggctl/cli.h"
 #include "platform/cpu_quota.h"
+#include "security/openssl_exit.h"
 
 #if GRPC_CPP_VERSION_MAJOR == 1 && GRPC_CPP_VERSION_MINOR < 65
 #include <grpc/support/log.h>
@@ -36,6 +37,7 @@ int main(int argc, char** argv) {
   // A closed pipe behind us ends the output, not the clean-up of child processes.
   signal(SIGPIPE, SIG_IGN);
   SilenceGrpc();
+  gg::SkipOpenSslCleanup();
   gg::SetMemoryLimit(static_cast<int64_t>(gg::CgroupMemoryLimit()));
   return gg::RunGgctl(std::vector<std::string>(argv + 1, argv + argc), std::cout, std::cerr);
 }

@@ -33,6 +33,7 @@
 #include "platform/file_limit.h"
 #include "platform/host.h"
 #include "security/grpc/tls.h"
+#include "security/openssl_exit.h"
 #include "security/tls_files.h"
 #include "security/tls_memory.h"
 #include "telemetry/build_version.h"
@@ -185,6 +186,7 @@ int Serve(const Flags& flags) {
   const sigset_t signals = BlockSignals();
   RaiseFileLimit();
   ShrinkIdleTlsConnections();
+  SkipOpenSslCleanup();
   AllowSmallReadBuffers();
   // Debian's Abseil tracks the order of gRPC's locks, at a cost that grows with the connections.
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);

@@ -25,6 +25,7 @@
 #include "platform/end_signals.h"
 #include "platform/file_limit.h"
 #include "security/grpc/join.h"
+#include "security/openssl_exit.h"
 #include "worker/daemon/environment.h"
 #include "worker/daemon/flags.h"
 #include "worker/daemon/machine_name.h"
@@ -88,6 +89,7 @@ int Serve(const gg::WorkerFlags& flags, const sigset_t& signals,
 
 int Main(int argc, char** argv) {
   gg::UnpinFirstThread();  // before anybody counts CPUs
+  gg::SkipOpenSslCleanup();
   const absl::StatusOr<gg::WorkerFlags> flags = gg::ParseWorkerFlags(argc, argv);
   if (!flags.ok()) {
     std::fprintf(stderr, "gg-worker: %s\n",
