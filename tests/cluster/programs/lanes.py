@@ -116,7 +116,9 @@ def idles():
     lane, watcher = listen(0, WATCHER)
     check_all(lane, post_all(lane, "first", 2))
     barrier("ready")
-    (DIRECTORY / f"reason-{rank}").write_text(watcher.reason())
+    # The dead worker's own program may read the end of its socket, without a reason, before it is killed too.
+    if reason := watcher.reason():
+        (DIRECTORY / f"reason-{rank}").write_text(reason)
 
 
 def steps():
