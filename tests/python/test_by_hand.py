@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """gossipgrad.distributed, and what ggrun tells the programs that it cannot serve."""
 
-import importlib.util
 import re
 import sys
 
+import extra_libraries
 import pytest
 from script_cluster import ROOT
 from test_unchanged import GGRUN, TORCHRUN, TWO_BITS, on_one_machine, on_two_machines
@@ -75,10 +75,9 @@ def test_two_machines_compress_only_over_a_slow_link(tmp_path):
     ],
 )
 def test_other_programs_keep_their_bits_and_are_told_what_to_switch_to(tmp_path, program, advice):
-    if "DeepSpeed" in advice and not importlib.util.find_spec("deepspeed"):
-        pytest.skip("DeepSpeed is not installed")
+    libraries = extra_libraries.install("deepspeed") if "DeepSpeed" in advice else {}
     expected, found = (
-        on_one_machine(tmp_path, launcher, program, script=unserved.__file__, **variables)[program]
+        on_one_machine(tmp_path, launcher, program, script=unserved.__file__, **libraries, **variables)[program]
         for launcher, variables in ((TORCHRUN, {}), (GGRUN, TWO_BITS))
     )
     assert (found["weights"], found["figures"]) == (expected["weights"], expected["figures"])

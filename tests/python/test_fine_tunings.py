@@ -1,12 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """What people fine-tune under FSDP2, with no changed line: TRL's trainers, and torchao's quantized weights."""
 
-import os
 import re
 import statistics
-import subprocess
-import sys
 
+import extra_libraries
 import pytest
 from script_cluster import ROOT
 from test_sharded import assert_like_fsdp, launch
@@ -20,13 +18,7 @@ SEEDS = (1, 2, 3)
 @pytest.fixture(scope="module")
 def libraries():
     """Returns the variables with which a program finds TRL and the libraries for quantization."""
-    wanted = ROOT / "scripts/requirements/fine-tuning.txt"
-    installed = ROOT / "build/fine-tuning-tools/site-packages/installed.txt"  # dill knows libraries by that name.
-    if not installed.exists() or installed.read_text() != wanted.read_text():
-        pip = [f"{sys.base_prefix}/bin/python3", "-m", "pip", "--python", sys.executable, "install", "--upgrade"]
-        subprocess.run([*pip, "--no-deps", "--target", installed.parent, "-r", wanted], check=True, timeout=1200)
-        installed.write_text(wanted.read_text())
-    return {"PYTHONPATH": f"{os.environ['PYTHONPATH']}:{installed.parent}", "HF_HUB_OFFLINE": "1", "TEST_PLAIN": "1"}
+    return extra_libraries.install("fine-tuning")
 
 
 @pytest.mark.parametrize("method", ["qlora", "dpo", "grpo"])
