@@ -3,6 +3,7 @@
 
 import base64
 import contextlib
+import gzip
 import hashlib
 import json
 import socket
@@ -58,6 +59,10 @@ class ReleasedTeam(TeamAtHome):
             copy.chmod(0o600)
         with contextlib.closing(sqlite3.connect(self.state / "store.db")) as store:
             store.executescript((directory / "store.sql").read_text())
+
+    def place_snapshot(self, name="snapshot"):
+        """Puts a recorded snapshot in the place of the store, as an operator does to restore it."""
+        (self.state / "store.db").write_bytes(gzip.decompress((self.directory / f"{name}.gz").read_bytes()))
 
     def open(self, *flags, kept_days=36500):
         """Starts the coordinator, and points the users' settings at its port. Nobody logs in."""

@@ -2,7 +2,6 @@
 """Today's programs take over the cluster that each release has left in `state_directories`."""
 
 import array
-import gzip
 import json
 import shutil
 
@@ -72,7 +71,7 @@ class OldestRelease(ReleasedTest):
 
     def test_kept_days_count_from_a_restore(self):
         team = self.enterContext(ReleasedTeam(FIXTURES / "0.4.0", self.folder / "team"))
-        (team.state / "store.db").write_bytes(gzip.decompress((team.directory / "snapshot.gz").read_bytes()))
+        team.place_snapshot()
         team.open(kept_days=1)
         team.kill("coordinator")
         team.serve("--keep-finished-days", 1)
@@ -92,7 +91,7 @@ class AllReleases(ReleasedTest):
         if team.version != "0.3.0":  # Its snapshots have only the store.
             shutil.rmtree(team.state)
             team.state.mkdir()
-        (team.state / "store.db").write_bytes(gzip.decompress((team.directory / "snapshot.gz").read_bytes()))
+        team.place_snapshot()
         team.open()
         self.assert_jobs_are_as_recorded(team)
 
@@ -117,7 +116,7 @@ class AllReleases(ReleasedTest):
     def use_bucket(self, team):
         shutil.rmtree(team.state)
         team.state.mkdir()
-        (team.state / "store.db").write_bytes(gzip.decompress((team.directory / "bucket-snapshot.gz").read_bytes()))
+        team.place_snapshot("bucket-snapshot")
         with Bucket(team) as bucket:
             bucket.rclone("copy", team.directory / "objects", bucket.remote(BUCKET_PREFIX))
             team.coordinator_variables = bucket.variables
