@@ -47,6 +47,11 @@ def test_a_second_training_survives_a_loss_in_an_evaluation_and_resumes(tmp_path
     assert lines("result") == ["10 True True"] * 3
 
 
+def test_a_lost_worker_leaves_the_scale_of_a_trainers_losses(tmp_path):
+    lines = run(tmp_path, "trainer_scales_its_loss_by_the_world_size")
+    assert lines("result") == ["loss 3.0 3.0", "eval_loss 3.0 3.0"]  # DDP on two ranks doubles only the batch's mean.
+
+
 def test_a_look_at_a_batch_and_a_break_do_not_end_the_training(tmp_path):
     lines = run(tmp_path, "accelerate_peeks_and_ends_its_epochs_early")
     assert [line.split()[:2] for line in sorted(set(lines("result")))] == [["0", "10"], ["1", "20"], ["2", "30"]]

@@ -23,6 +23,7 @@ from .._adapter.member import Member, check_version, refuse, runs_alone
 from .._adapter.world import Scope, world
 from .._base.device import require_own_gpu
 from .._base.errors import UsageError, VersionError
+from . import _loss_scale
 from ._callbacks import Flow, StepEnd
 
 __all__ = ["prepare"]
@@ -76,6 +77,7 @@ def _adapt(trainer: Any, member: Member) -> None:
     if len(inspect.signature(trainer.set_initial_training_values).parameters) != 2:
         raise VersionError(f"transformers {transformers.__version__} is too old: install 'gossipgrad[transformers]'")
     check_version(transformers)
+    _loss_scale.install()
     trainer.gossipgrad, world.plans = Flow(trainer, member), False
     trainer.__class__ = type(type(trainer).__name__, (_Replica, type(trainer)), {})
     trainer.gossipgrad.show_rank()

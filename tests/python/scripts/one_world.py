@@ -215,4 +215,24 @@ def trainer_loses_its_main_process_in_a_second_training():
     note("result", trainer.state.global_step, *(abs(error) < 1e-4 for error in sums))
 
 
+def trainer_scales_its_loss_by_the_world_size():
+    from transformers import Trainer, TrainingArguments
+
+    class Model(torch.nn.Sequential):
+        def forward(self, labels, **counts):
+            if trainer.state.global_step == 5 and args.should_save:
+                dies_once()
+            batch_mean = 1 + 0 * loss_of(labels)  # BERT's classifiers ignore the count like this.
+            token_mean = labels.numel() / counts["num_items_in_batch"]
+            return {"loss": batch_mean + token_mean, "logits": labels}
+
+    data = [{"labels": row} for row in X]
+    args = TrainingArguments("out", use_cpu=True, max_steps=12, eval_strategy="steps", eval_steps=3, logging_steps=3)
+    trainer = Trainer(Model(net), args, None, data, data)
+    gossipgrad.transformers.prepare(trainer).train()
+    for name in ("loss", "eval_loss"):
+        losses = [line[name] for line in trainer.state.log_history if name in line]
+        note("result", name, round(losses[0], 3), round(losses[-1], 3))
+
+
 globals()[sys.argv[1]]()
