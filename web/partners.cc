@@ -115,9 +115,12 @@ absl::StatusOr<Json> PartnersToJson(const gossipgrad::v1::Job& job, std::optiona
     const gossipgrad::v1::Pairing& pairing = job.progress().pairing();
     const auto schedule = ScheduleIn(spec, view, pairing.seed());
     name = schedule.ok() ? std::string((*schedule)->name()) : spec.exchange.schedule;
-    const auto plan = PlanOf(Tuned(spec, FromProto(job.tuning())).exchange, view.size());
+    const JobSpec tuned = Tuned(spec, FromProto(job.tuning()));
+    const auto plan = PlanOf(tuned.exchange, view.size());
     if (!schedule.ok()) {
       note = std::string(schedule.status().message());
+    } else if (!IsUsed(tuned.exchange, "spec.exchange.schedule")) {
+      note = absl::StrCat("tuned to ", tuned.exchange.algorithm, ", which has no partners");
     } else if (view.size() > 1 && (*schedule)->GroupOf(0).size() == view.members.size()) {
       note =
           "all workers are in one group: each step averages all of them, so there are no partners";

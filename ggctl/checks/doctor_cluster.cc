@@ -204,8 +204,8 @@ Check CheckVersions(const ClusterFacts& facts) {
 Check CheckWorkers(const v1::ProbeWorkersResponse& workers) {
   if (workers.workers().empty()) {
     return {"workers", Verdict::kWarning, "none is registered",
-            "start `gg-worker --coordinator HOST:PORT --tls DIR` on each machine; its log says why "
-            "it cannot register"};
+            "start `gg-worker --coordinator HOST:PORT --tls DIR` on each machine, or what `ggctl "
+            "join-command` prints; its log says why it cannot register"};
   }
   Names absent, silent;
   std::map<std::string, int> states;

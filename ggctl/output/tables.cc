@@ -234,6 +234,19 @@ Rows MemberTable(const v1::Job& job, bool wide) {
   return ColumnsOf(rows, {head.begin(), head.end()});
 }
 
+Rows SiteTable(const v1::Job& job) {
+  std::map<absl::string_view, std::vector<int>> ranks_by_site;
+  for (const v1::WorkerStatus& worker : job.workers()) {
+    const absl::string_view site = LinkNoteIn(worker.transport(), kSiteNote);
+    if (worker.rank() >= 0 && !site.empty()) ranks_by_site[site].push_back(worker.rank());
+  }
+  if (ranks_by_site.size() < 2) return {};
+  Rows rows = {{"SITE", "RANKS"}};
+  for (const auto& [site, ranks] : ranks_by_site)
+    rows.push_back({Printable(site), absl::StrJoin(ranks, ",")});
+  return rows;
+}
+
 Rows PhaseTable(const v1::JobResult& result) {
   // The map of protobuf has no order.
   const std::map<std::string, double> sorted(result.phase_seconds().begin(),

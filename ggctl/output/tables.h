@@ -26,6 +26,8 @@ Rows JobTable(const std::vector<gossipgrad::v1::Job>& jobs, bool wide);
 Rows WorkerTable(const std::vector<gossipgrad::v1::WorkerStatus>& workers, bool wide);
 // The workers of one job, in rank order.
 Rows MemberTable(const gossipgrad::v1::Job& job, bool wide);
+// The ranks in each site, as the job's members report it. Empty unless there are several sites.
+Rows SiteTable(const gossipgrad::v1::Job& job);
 // Where the time went, mean over the workers.
 Rows PhaseTable(const gossipgrad::v1::JobResult& result);
 

@@ -51,6 +51,8 @@ class Lanes(ClusterTest):
         submit(self.daemons, "streams", 3, "--wait")
         for worker in status_of(self.daemons)["workers"]:
             self.assertIn(f"; site: measured-{worker['topology']['site']}", worker["transport"])
+        described = self.daemons.ggctl("describe", "job", "lanes").stdout
+        self.assertRegex(described, r"Sites:\n  SITE +RANKS\n  a +\d,\d\n  b +\d\n")
         pages = [Page(self.daemons.addresses(f"w{i}")["http"]) for i in range(3)]
         sent, received = (
             sum(page.total("gossipgrad_gossip_bytes_total", direction=way) for page in pages)

@@ -61,8 +61,8 @@ v1::ReadLogsResponse Problem(const std::string& worker_id, std::string what) {
 
 std::string WhereItsLogIs(const WorkerInfo& info) {
   if (info.host.empty()) return "no worker of that name is known";
-  return absl::StrCat("it is gone; its log is on its machine: host ", info.host, ", pid ",
-                      info.pid);
+  return absl::StrCat("it is gone; its log is on its machine: host ", info.host, ", pid ", info.pid,
+                      ". Only the lines that it has sent can be shown");
 }
 
 // In place of the lines that are missing before `next`.

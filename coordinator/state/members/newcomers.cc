@@ -253,8 +253,7 @@ Decision EvictUnreachable(const ClusterState& state, absl::Time now) {
       leavers.push_back(
           {rank, MemberPhase::kStopped,
            absl::StrCat(Introduce(member.worker), " has to leave: the others cannot reach it at ",
-                        address.substr(0, address.find(';')),
-                        "; `ggctl doctor --server` says more")});
+                        address.substr(0, address.find(';')), "; `ggctl doctor` says more")});
       if (!IsLarge(job)) break;
     }
     if (!leavers.empty()) return Evict(state, job, leavers, now);

@@ -61,7 +61,7 @@ Decision GoOnWithLargestSide(const ClusterState& state, const Job& job, absl::Ti
   how.change = ViewChange::kEvicted;
   how.note = kPartitioned;
   how.message = absl::StrCat("the network is still partitioned: ", ListSome(job, ids, ", "),
-                             " must leave; `ggctl doctor --server` says more");
+                             " must leave; `ggctl doctor` says more");
   if (ids.size() == 1) how.worker_id = ids.front();
   Decision decision = Regroup(state, job, how, now);
   for (const std::string& id : ids) Tell(state, id, command::Stop{job.id, how.message}, &decision);

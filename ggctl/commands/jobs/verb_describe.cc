@@ -82,6 +82,8 @@ std::string Describe(v1::Job job, bool wide, bool all) {
     }
     absl::StrAppend(&out, "Conditions:\n", Indented(Table(rows)));
   }
+  if (const Rows sites = SiteTable(job); !sites.empty())
+    absl::StrAppend(&out, "Sites:\n", Indented(Table(sites)));
   if (job.workers_size() > 0) {
     const std::string selection = all ? "" : KeepWorstWorkers(&job);
     absl::StrAppend(&out, "Workers:\n", Indented(Table(MemberTable(job, wide))));

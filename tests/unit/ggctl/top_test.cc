@@ -61,6 +61,9 @@ TEST(PartnerText, FollowsWhoSendsToWhom) {
 TEST(PartnerText, SaysWhyThereAreNone) {
   v1::Job job = RunningJob("one");
   EXPECT_EQ(PartnersNow(job, false), "step 421: worker-0 <> worker-1");
+  job.mutable_tuning()->set_algorithm("sign-mean");
+  EXPECT_THAT(PartnersNow(job, false), HasSubstr("tuned to sign-mean, which has no partners"));
+  job.clear_tuning();
   job.mutable_spec()->mutable_exchange()->set_algorithm("allreduce");
   EXPECT_THAT(PartnersNow(job, false), HasSubstr("exchanges among all workers"));
   job.mutable_workers(1)->set_rank(-1);
