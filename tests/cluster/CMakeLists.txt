@@ -26,6 +26,9 @@ function(gg_cluster_test module class label timeout overlaps)
   if(overlaps AND NOT GG_SANITIZE)
     set(alone OFF)
   endif()
+  if(GG_SANITIZE)  # The tests' own waits are three times as long there.
+    math(EXPR timeout "${timeout} * 3")
+  endif()
   set_tests_properties(${name} PROPERTIES
     LABELS ${label} TIMEOUT ${timeout} RUN_SERIAL ${alone}
     ENVIRONMENT "GG_BIN_DIR=${PROJECT_BINARY_DIR}/bin;GG_SOURCE_DIR=${PROJECT_SOURCE_DIR};GG_SLOW=${slow};GOSSIPGRAD_CACHE_DIR=${PROJECT_BINARY_DIR}/cache")
