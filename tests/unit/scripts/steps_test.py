@@ -72,8 +72,8 @@ class Steps(unittest.TestCase):
 class Workflow(unittest.TestCase):
     def test_the_schedule_gets_every_long_part_from_the_script(self):
         command = re.search(r"scripts/test --list \w+", (ROOT / ".github/workflows/long.yml").read_text())[0]
-        parts = re.search(r"^long=\((.*)\)", (ROOT / "scripts/test").read_text(), re.M)[1]
-        self.assertEqual(subprocess.check_output(command.split(), cwd=ROOT, text=True).split(), parts.split())
+        parts = re.findall(r"^  \[(.*)\]=", (ROOT / "scripts/long-parts").read_text(), re.M)
+        self.assertCountEqual(subprocess.check_output(command.split(), cwd=ROOT, text=True).split(), parts)
 
     def test_its_jobs_run_every_part_of_ci_once(self):
         jobs = re.findall(r"command: \.ci/run ([a-z ]+),", (ROOT / ".github/workflows/ci.yml").read_text())
