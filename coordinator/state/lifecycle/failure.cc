@@ -97,7 +97,8 @@ Decision HandleFailure(const ClusterState& state, const Job& job, const Complain
     return FailJob(state, job, loss, now);
   // Those who have finished are not who is missing.
   const bool is_last = CountRemaining(job, rank) == 0 && job.index.finished > 0;
-  if (!BlamesAnother(job, in.code) || is_last) return LoseWorker(state, job, loss, now);
+  // A newcomer cannot tell a long evaluation from a hang, and the members do not need it.
+  if (!BlamesAnother(job, in.code) || is_last || newcomer) return LoseWorker(state, job, loss, now);
   Decision decision = Complain(job, in);
   const JobMember& member = job.members[rank];
   Record(job,
