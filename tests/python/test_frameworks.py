@@ -178,6 +178,7 @@ def test_a_trainer_without_its_adapter_is_told_at_its_first_update(tmp_path, fra
     python, path, *arguments = script(tmp_path, framework, "--plain", "--epochs", 1)
     source = Path(path).read_text().replace("import gossipgrad", "").replace('"ddp", "devices": 2', '"auto"')
     installed = f"import site; site.addsitedir({str(ROOT / 'python')!r})\n"
+    installed += f"site.addsitedir({str(Path(path).parent)!r})\n"
     (tmp_path / "train.py").write_text(installed + source)
     _, said = local_run(1, [python, tmp_path / "train.py", *arguments], 8)
     assert f"gossipgrad.{framework}." in said.partition("trains alone")[2].partition("\n")[0]
