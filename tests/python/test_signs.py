@@ -62,8 +62,12 @@ def beside_all_reduce(tmp_path, *arguments, workers=2, **fields):
 )
 def test_a_masked_network_ends_as_under_all_reduce(tmp_path, arguments):
     result = beside_all_reduce(tmp_path, *arguments)
+    is_free = result["masks"][0]
+    rounds_at_zero = sum(each["0.weight"] == 0 for each in result["rounds"])
+    # A free weight of 16 bits may pass through zero, but must not stay there.
+    assert rounds_at_zero[is_free].sum() <= (1 if "bfloat16" in arguments else 0)
     for weights in (each["0.weight"] for each in result["rounds"]):
-        assert (weights != 0).equal(result["masks"][0])
+        assert not weights[~is_free].any()
         if "--frozen" in arguments:
             assert weights[:, ::2].equal(result["first"]["0.weight"][:, ::2] * (weights[:, ::2] != 0))
 
