@@ -172,7 +172,7 @@ function(gg_test name)
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 120)
   endif()
-  if(GG_SANITIZE)  # ThreadSanitizer slows some suites thirtyfold.
+  if(GG_SANITIZE)  # Sanitizers slow the suites down, most of all on a busy host.
     math(EXPR ARG_TIMEOUT "${ARG_TIMEOUT} * 8")
   endif()
   add_executable(${name} ${ARG_SRCS})
