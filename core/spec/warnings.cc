@@ -75,7 +75,7 @@ std::vector<FieldError> Warnings(const JobSpec& spec, const FieldPaths& written)
                    "use smaller batches, fewer workers or more samples"});
   }
   const double epochs = static_cast<double>(spec.train.epochs);
-  if (spec.learning_rate.warmup_epochs > 0 && spec.learning_rate.warmup_epochs >= epochs) {
+  if (epochs > 0 && spec.learning_rate.warmup_epochs >= epochs) {
     out.push_back({"spec.learning_rate.warmup_epochs",
                    absl::StrCat("the rate never reaches its full value: warm-up of ",
                                 ValueToText(spec.learning_rate.warmup_epochs),

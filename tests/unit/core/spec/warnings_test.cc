@@ -271,6 +271,8 @@ TEST(Warnings, TellOfAWarmUpThatNeverEnds) {
   spec.learning_rate.warmup_epochs = 2;
   ASSERT_THAT(Warnings(spec), SizeIs(1));
   EXPECT_EQ(Warnings(spec)[0].path, "spec.learning_rate.warmup_epochs");
+  spec.train.epochs = -1;  // The error about this value says it all.
+  EXPECT_THAT(Warnings(spec), IsEmpty());
 }
 
 }  // namespace
