@@ -49,7 +49,8 @@ def test_a_second_training_survives_a_loss_in_an_evaluation_and_resumes(tmp_path
 
 def test_a_lost_worker_leaves_the_scale_of_a_trainers_losses(tmp_path):
     lines = run(tmp_path, "trainer_scales_its_loss_by_the_world_size")
-    assert lines("result") == ["loss 3.0 3.0", "eval_loss 3.0 3.0"]  # DDP on two ranks doubles only the batch's mean.
+    # DDP on two ranks doubles only the batch's mean. A Trainer that was not prepared trains alone.
+    assert lines("result") == ["loss 3.0 3.0", "eval_loss 3.0 3.0", "unprepared 2.0"]
 
 
 def test_a_look_at_a_batch_and_a_break_do_not_end_the_training(tmp_path):

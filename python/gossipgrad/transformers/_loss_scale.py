@@ -35,7 +35,8 @@ def _compute_as_planned(
     num_items_in_batch: Any = None,
 ) -> Any:
     """Scales the count and the loss to the planned world, which cancels out for a model that uses the count."""
-    factor = world.planned_size / world.size
+    is_prepared = hasattr(trainer, "gossipgrad")
+    factor = world.planned_size / world.size if is_prepared else 1
     if factor == 1 or num_items_in_batch is None or not _multiplies_by_world_size(trainer):
         return compute(trainer, model, inputs, return_outputs, num_items_in_batch)
     loss, outputs = compute(trainer, model, inputs, True, num_items_in_batch * factor)

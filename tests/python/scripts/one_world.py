@@ -233,6 +233,9 @@ def trainer_scales_its_loss_by_the_world_size():
     for name in ("loss", "eval_loss"):
         losses = [line[name] for line in trainer.state.log_history if name in line]
         note("result", name, round(losses[0], 3), round(losses[-1], 3))
+    own_args = TrainingArguments("own", use_cpu=True, max_steps=1, save_strategy="no")
+    own_args.average_tokens_across_devices = True
+    note("result", "unprepared", round(Trainer(Model(net), own_args, None, data).train().training_loss, 3))
 
 
 globals()[sys.argv[1]]()
