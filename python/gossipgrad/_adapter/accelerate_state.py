@@ -15,15 +15,10 @@ from accelerate.state import AcceleratorState
 
 from .._base.device import has_chosen_gpu, select_device
 from .._base.imports import after_import
+from .._base.wrapping import wrap
 from .._session import adapter_hint
 from . import collectives, member
 from .world import Scope, world
-
-
-def wrap(owner: Any, name: str, around: Callable[..., Any]) -> None:
-    """`around` gets the function that it replaces, and then its arguments."""
-    inner = getattr(owner, name)
-    setattr(owner, name, functools.wraps(inner)(lambda *args, **kwargs: around(inner, *args, **kwargs)))
 
 
 @functools.cache

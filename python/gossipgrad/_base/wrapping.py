@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Replaces a function of torch for which torch has no hook."""
+"""Replaces a function of a framework for which it has no hook."""
 
 import functools
 from collections.abc import Callable

@@ -10,8 +10,8 @@ from typing import Any, ClassVar
 import torch
 from accelerate.data_loader import DataLoaderShard
 
-from .._adapter.accelerate_state import wrap
 from .._adapter.world import Scope, world
+from .._base.wrapping import wrap
 
 
 class Evaluations:
