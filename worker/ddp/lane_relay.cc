@@ -133,7 +133,7 @@ class ThreadedLaneRelay final : public LaneRelay {
     poll(polled.data(), polled.size(), timeout_ms);
     now_ = RealClock().Now();
 
-    const pollfd* ready = &polled[2];
+    const pollfd* ready = polled.data() + 2;
     for (Lane* const lane : connected) {
       if (((ready++)->revents & ~POLLOUT) != 0) Read(*lane);
     }

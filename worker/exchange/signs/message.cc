@@ -63,7 +63,7 @@ SignMessage::Writer::~Writer() {
 
 void SignMessage::Writer::Write(size_t block, BlockRef from) {
   const auto append = [this](const void* data, size_t bytes) {
-    std::memcpy(&message_.memory_[header_.bytes], data, bytes);
+    std::memcpy(message_.memory_.get() + header_.bytes, data, bytes);
     header_.bytes += bytes;
   };
   if (from.exact != nullptr)
@@ -77,7 +77,7 @@ void SignMessage::Writer::Write(size_t block, BlockRef from) {
 
 void SignMessage::Writer::Append(const SignMessage& part) {
   const ConstBytes blocks = part.bytes().subspan(sizeof(SignHeader));
-  std::memcpy(&message_.memory_[header_.bytes], blocks.data(), blocks.size());
+  std::memcpy(message_.memory_.get() + header_.bytes, blocks.data(), blocks.size());
   header_.bytes += blocks.size();
 }
 
