@@ -15,7 +15,11 @@ using ::testing::HasSubstr;
 
 // Status of a request, and which one after the first exchange has it.
 class ARequestThatFails : public VerbsFaults,
-                          public ::testing::WithParamInterface<rdma::WorkStatus> {};
+                          public ::testing::WithParamInterface<rdma::WorkStatus> {
+ protected:
+  // The peer must hear of the failure before its own requests run out of retries.
+  ARequestThatFails() { ack_timeout_ = absl::Seconds(1); }
+};
 
 TEST_P(ARequestThatFails, IsToldOfAndLosesNothing) {
   Start(2);
