@@ -13,6 +13,7 @@ if(GG_HAVE_ONEDNN)
     DEPS core model model/ops kernels kernels/onednn/base kernels/onednn/ops kernels/reference kernels/registry
     EXT onednn
     ENV OMP_WAIT_POLICY=passive  # As in a worker. On a busy host, spinning threads starve each other.
+    TIMEOUT 300
     LABELS unit)
   target_link_libraries(kernels_onednn_test PRIVATE kernel_cases)
   set_target_properties(kernels_onednn_test PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)  # it is compiled with oneDNN's -fopenmp
