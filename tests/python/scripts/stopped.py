@@ -43,6 +43,12 @@ def wait_at(moment):
     fail_if_asked(dist.get_rank())
 
 
+def on_any_rank(condition):
+    count = torch.tensor(int(condition))
+    dist.all_reduce(count)
+    return bool(count)
+
+
 def save(step):
     """Each rank overwrites its shard, and then rank 0 the index."""
     args.saves.mkdir(exist_ok=True)
@@ -65,14 +71,14 @@ def train_as_ddp():
         signal.signal(signal.SIGTERM, lambda *_: notices.append(1))
     for step in range(1, 10**6):
         train(network)
-        count = torch.tensor(len(notices))
-        dist.all_reduce(count)
-        if step in SAVED_STEPS or count:
+        has_notice = on_any_rank(bool(notices))
+        if step in SAVED_STEPS or has_notice:
             save(step)
-        if count:
+        if has_notice:
             break
-        while step == 8 and not (args.signs / "kept").exists():
-            time.sleep(0.05)
+        # A worker keeps a save only when a step follows its look at the files, and a busy one looks late.
+        while step == 8 and not on_any_rank((args.signs / "kept").exists()):
+            train(network)
         if step in (10, SAVED_STEPS[1]):
             wait_at("before" if step == 10 else "after")
     dist.destroy_process_group()
