@@ -3,6 +3,7 @@
 
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import tempfile
@@ -155,39 +156,18 @@ class Lint(unittest.TestCase):
         self.assertNotIn("core/a.cc", self.call("scripts/lint-files", "changed"))
         self.assertIn("core/a.cc", self.changed(base="0" * 40))
 
-    def test_a_change_stays_due_whatever_is_pushed_later(self):
-        self.commit({".ci/lint-passed": self.commit({"passed": ""}, hour=1), "early": ""}, hour=2)
+    def test_a_change_stays_due_until_the_next_release(self):
+        release = self.commit({"released": ""}, hour=1)
+        script = (self.root / "scripts/lint-files").read_text()
+        script = re.sub("(?m)^last_release=.*", f"last_release={release}", script)
+        self.commit({"scripts/lint-files": script, "early": ""}, hour=2)
         self.call("git", "update-ref", "refs/remotes/origin/main", self.commit({"late": ""}, hour=20))
-        self.assertEqual(self.changed(), [".ci/lint-passed", "early", "late"])
-        self.commit({"unpushed": ""}, hour=21)
-        self.assertIn("early", self.changed())
+        self.write({"uncommitted": ""})
+        self.assertCountEqual(self.changed(), ["scripts/lint-files", "early", "late", "uncommitted"])
 
-    def test_no_workflow_overrides_the_record(self):
+    def test_no_workflow_lints_less_than_that(self):
         for workflow in (ROOT / ".github/workflows").iterdir():
             self.assertNotIn("GG_LINT_BASE", workflow.read_text())
-
-    def commit_fake_checks(self, tidy):
-        """Makes every check pass but check-tidy, which runs the given shell command."""
-        checks = {f"scripts/{path.name}": "#!/bin/sh\n" for path in self.root.glob("scripts/check-*")}
-        return self.commit(checks | {"scripts/check-tidy": f"#!/bin/sh\n{tidy}\n", ".ci/lint-passed": "old"}, hour=1)
-
-    def record(self):
-        return (self.root / ".ci/lint-passed").read_text().strip()
-
-    def test_only_the_flag_advances_the_record_and_it_ignores_another_base(self):
-        head = self.commit_fake_checks('echo "base=[$GG_LINT_BASE]"')
-        self.call("scripts/check")
-        self.assertEqual(self.record(), "old")
-        self.assertIn("base=[]", self.call("scripts/check", "--record"))
-        self.assertEqual(self.record(), head)
-
-    def test_the_record_stays_unless_the_whole_commit_passed(self):
-        reasons = {"false": "a check failed", "echo skipped: CUDA": "skipped some", "echo >>old.py": "changed during"}
-        for tidy, reason in reasons.items():
-            self.commit_fake_checks(tidy)
-            self.assertIn(reason, self.call("scripts/check", "--record", status=1))
-            self.assertEqual(self.record(), "old")
-        self.assertIn("commit your changes", self.call("scripts/check", "--record", status=1))
 
     def test_tidy_reports_on_old_files_of_every_product_directory(self):
         sources = subprocess.check_output(["git", "ls-files", "*.cc"], cwd=ROOT, text=True).split()

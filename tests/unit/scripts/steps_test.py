@@ -72,7 +72,8 @@ class Steps(unittest.TestCase):
 class Workflow(unittest.TestCase):
     def test_the_schedule_gets_every_long_part_from_the_script(self):
         command = re.search(r"scripts/test --list \w+", (ROOT / ".github/workflows/long.yml").read_text())[0]
-        parts = re.findall(r"^  \[(.*)\]=", (ROOT / "scripts/long-parts").read_text(), re.M)
+        table = (ROOT / "tests/README.md").read_text().partition("| Long part |")[2].partition("\n\n")[0]
+        parts = re.findall(r"`(.+?)`", " ".join(row.split("|")[1] for row in table.splitlines()[2:]))
         self.assertCountEqual(subprocess.check_output(command.split(), cwd=ROOT, text=True).split(), parts)
 
     def test_its_jobs_run_every_part_of_ci_once(self):
