@@ -76,8 +76,8 @@ nav:
       - security.md
       - checkpoints.md
       - bucket.md
-      - elasticity.md
       - stops.md
+      - elasticity.md
       - cuda.md
       - large-models.md
       - rdma.md
