@@ -8,6 +8,7 @@ hooks: [scripts/site_hooks.py]
 exclude_docs: /pictures/draw
 not_in_nav: |
   /repository/
+  /placement.md
 
 validation:
   omitted_files: warn
@@ -121,7 +122,6 @@ nav:
           - engine.md
           - Models: repository/model/zoo/README.md
           - optimizers.md
-          - placement.md
       - File formats:
           - formats/job.md
           - formats/datasets.md
