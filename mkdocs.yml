@@ -131,7 +131,6 @@ nav:
       - Changelog: repository/CHANGELOG.md
   - Benchmarks:
       - benchmarks/README.md
-      - benchmarks/bits.md
       - benchmarks/ggrun.md
       - benchmarks/gpu-codec.md
       - benchmarks/fsdp.md
@@ -139,7 +138,6 @@ nav:
       - benchmarks/frameworks.md
       - benchmarks/quality.md
       - benchmarks/convergence.md
-      - benchmarks/tuning.md
       - benchmarks/stragglers.md
       - benchmarks/faults.md
       - benchmarks/shaped.md

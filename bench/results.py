@@ -53,7 +53,7 @@ def parser_for(
     add("--seeds", type=positive, default=1, help="run each case with this many seeds; the tables show medians")
     add("--again", action="store_true", help="also repeat the chosen runs that the file already has")
     add("--out", type=Path, default=ROOT / f"build/bench/{name}.json", help=f"default: build/bench/{name}.json")
-    add("--record", action="store_true", help=f"use docs/benchmarks/{name}.json instead, and update the page beside it")
+    add("--record", action="store_true", help=f"use docs/benchmarks/{name}.json instead, and update its page")
     add("--tables-only", action="store_true", help="measure nothing: update the page from its JSON file")
     return parser
 
@@ -94,11 +94,12 @@ def table(headings: Sequence[str], rows: Iterable[Sequence[object]]) -> str:
 
 
 class Results:
-    def __init__(self, name: str, options: argparse.Namespace, tables: Tables) -> None:
+    def __init__(self, name: str, options: argparse.Namespace, tables: Tables, page_name: str = "") -> None:
+        """The tables go to the page `page_name` of docs/benchmarks, or else to the page `name`."""
         self._name, self._options, self._tables = name, options, tables
-        self._page = ROOT / f"docs/benchmarks/{name}.md"
+        self._page = ROOT / f"docs/benchmarks/{page_name or name}.md"
         self._recorded = options.record or options.tables_only
-        self._path: Path = self._page.with_suffix(".json") if self._recorded else options.out
+        self._path: Path = self._page.with_name(f"{name}.json") if self._recorded else options.out
         self._runs: list[Run] = json.loads(self._path.read_text()) if self._path.exists() else []
         self._failed = False
         self._source: Any = None

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The parts in which the link is the limit and the cores are not. docs/benchmarks/bits.md gives the method."""
+"""The parts in which the link is the limit and the cores are not. docs/benchmarks/shaped.md gives the method."""
 
 import dataclasses
 import functools

@@ -110,7 +110,7 @@ def measure(options: argparse.Namespace) -> dict[str, Any]:
         save(options.out, part, report[part])
         if options.record:
             page.update(
-                PAGE.with_name("bits.md") if part.startswith("bits") else PAGE,
+                PAGE.with_name("shaped.md") if part.startswith("bits") else PAGE,
                 "pytorch",
                 {part: f"{tables.markdown(part, rows)}\n\n{provenance.in_words([entry])}"},
             )

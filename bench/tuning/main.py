@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Training over slow links with exchange.tune: auto, beside fixed methods and PyTorch.
 
-docs/benchmarks/tuning.md has the method. Needs root and iproute2. Exit codes: 0 all measured, 1 some were not, 2 the
+docs/benchmarks/shaped.md has the method. Needs root and iproute2. Exit codes: 0 all measured, 1 some were not, 2 the
 command line is wrong, 3 this machine cannot do it, 130 interrupted.
 """
 
@@ -184,7 +184,7 @@ def measure(options: argparse.Namespace, saved: Any) -> None:
 
 def main() -> int:
     options = parse()
-    saved = results.Results("tuning", options, report.tables)
+    saved = results.Results("tuning", options, report.tables, page_name="shaped")
     try:
         return int(saved.main(lambda: measure(options, saved)))
     except (net.Unavailable, cluster.Broken, equal_load.Failed) as error:
