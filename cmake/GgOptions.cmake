@@ -7,6 +7,7 @@ set(GG_WITH_ONEDNN AUTO CACHE STRING "CPU device on oneDNN: AUTO, ON or OFF")
 set(GG_WITH_CUDA AUTO CACHE STRING "NVIDIA device: AUTO (where CUDA 12 or later and cuDNN 9 are), ON or OFF")
 set(GG_CUDA_ARCHITECTURES auto CACHE STRING "GPUs to compile for: auto, native, all-major, all, or a list such as 80-real;90")
 option(GG_WERROR "Treat warnings as errors; .ci/run and the developer presets turn it on" OFF)
+option(GG_UNOPTIMIZED "Compile the product at -O0, for a build whose programs run only for seconds" OFF)
 option(GG_PRECOMPILE "Precompile third-party headers for the tests" ${CMAKE_UNITY_BUILD})
 
 set(CMAKE_CXX_STANDARD 20)
@@ -42,14 +43,18 @@ set(CMAKE_JOB_POOL_COMPILE compile)
 
 find_program(GG_CCACHE ccache)
 if(GG_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
-  # With these settings it caches what uses a precompiled header too.
-  set(CMAKE_CXX_COMPILER_LAUNCHER env "CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}" CCACHE_NOHASHDIR=1
+  # The sloppiness lets it cache what uses a precompiled header. -Werror changes no object, so all builds share theirs.
+  set(ccache env "CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}" CCACHE_NOHASHDIR=1 CCACHE_IGNOREOPTIONS=-Werror
       CCACHE_SLOPPINESS=include_file_ctime,include_file_mtime,time_macros,pch_defines "${GG_CCACHE}")
-  set(CMAKE_CUDA_COMPILER_LAUNCHER ${CMAKE_CXX_COMPILER_LAUNCHER})
+  set(CMAKE_CXX_COMPILER_LAUNCHER ${ccache})
+  set(CMAKE_CUDA_COMPILER_LAUNCHER ${ccache})
+  if(GG_WERROR)
+    list(PREPEND CMAKE_CXX_COMPILER_LAUNCHER "${CMAKE_CURRENT_LIST_DIR}/fail-on-cached-warning")
+  endif()
 endif()
-# mold links the gRPC binaries several times faster. GCC knows it from version 12.1.
+# mold links the gRPC binaries several times faster. GCC and clang know it from version 12.1.
 find_program(GG_MOLD mold)
-if(GG_MOLD AND NOT GG_IN_CONDA AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU"
+if(GG_MOLD AND NOT GG_IN_CONDA AND CMAKE_CXX_COMPILER_ID MATCHES "^(GNU|Clang)$"
    AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 12.1)
   add_link_options(-fuse-ld=mold)
 endif()

@@ -191,7 +191,8 @@ function(gg_test name)
   endif()
   add_test(NAME ${name} COMMAND ${name})
   gg_part_needs(${ARG_LABELS} ${name})
-  set_tests_properties(${name} PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT ${ARG_TIMEOUT})
+  # The timeout is the best guess at the cost, by which ctest starts the longest tests first.
+  set_tests_properties(${name} PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT ${ARG_TIMEOUT} COST ${ARG_TIMEOUT})
   # What each case came to, for scripts/skipped-tests: to ctest an entry passes although cases of it were skipped.
   set_tests_properties(${name} PROPERTIES
     ENVIRONMENT "GTEST_OUTPUT=xml:${PROJECT_BINARY_DIR}/test-results/${name}.xml;${ARG_ENV}")
