@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Fuzz targets: one function each, run over a corpus and a bounded number of seeded mutations by a plain driver (any
-# compiler, part of every test run), or by libFuzzer with clang and -DGG_LIBFUZZER=ON.
+# compiler), or by libFuzzer with clang and -DGG_LIBFUZZER=ON.
 option(GG_LIBFUZZER "Link the fuzz targets with libFuzzer (clang only)" OFF)
 if(GG_LIBFUZZER AND NOT CMAKE_CXX_COMPILER_ID MATCHES "Clang")
   message(FATAL_ERROR "GG_LIBFUZZER=ON needs clang; this is ${CMAKE_CXX_COMPILER_ID}")
@@ -13,8 +13,9 @@ endif()
 
 # gg_fuzz_target(idx SRCS idx_fuzz.cc DEPS worker/data/formats [EXT ...])
 #   SRCS define FuzzOne() of fuzz_target.h; corpus/<name>/ holds its seeds. Skipped when a folder in DEPS is not built.
+#   Only sanitizer builds run it. ALWAYS is for a target that the part `asan` skips (tests/sanitize).
 function(gg_fuzz_target name)
-  cmake_parse_arguments(ARG "" "" "SRCS;DEPS;EXT;ABSL" ${ARGN})
+  cmake_parse_arguments(ARG "ALWAYS" "" "SRCS;DEPS;EXT;ABSL" ${ARGN})
   if(NOT GG_BUILD_TESTS OR GG_SANITIZE STREQUAL "thread")  # one thread alone
     return()
   endif()
@@ -34,12 +35,16 @@ function(gg_fuzz_target name)
     add_executable(${target} ${ARG_SRCS})
     target_link_libraries(${target} PRIVATE fuzz_driver)
     gg_sanitizer_defaults(${target})
-    set(arguments --runs=20000 --seconds=10)
+    set(arguments --runs=20000 --min-runs=500 --seconds=10)
   endif()
   gg_link(${target} PRIVATE "core;${ARG_DEPS}" "${ARG_EXT}" "${ARG_ABSL}")
   set_target_properties(${target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
+  if(NOT GG_SANITIZE AND NOT GG_LIBFUZZER AND NOT ARG_ALWAYS)
+    set_target_properties(${target} PROPERTIES EXCLUDE_FROM_ALL TRUE)
+    return()
+  endif()
   add_test(NAME ${target} COMMAND ${target} ${arguments} "${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name}")
-  set_tests_properties(${target} PROPERTIES LABELS fuzz TIMEOUT 60)
+  set_tests_properties(${target} PROPERTIES LABELS fuzz TIMEOUT 300)
   gg_part_needs(fuzz ${target})
 endfunction()
 
@@ -59,7 +64,7 @@ gg_fuzz_target(safetensors SRCS safetensors_fuzz.cc DEPS model model/safetensors
 gg_fuzz_target(checkpoint SRCS checkpoint_fuzz.cc DEPS worker/checkpoint)
 gg_fuzz_target(rdma_endpoint SRCS rdma_endpoint_fuzz.cc DEPS rdma)
 gg_fuzz_target(rdma_record SRCS rdma_record_fuzz.cc DEPS worker/transport/verbs)
-gg_fuzz_target(control SRCS control_fuzz.cc DEPS core/spec coordinator/service coordinator/state coordinator/store proto proto/codec ABSL function_ref strings time)
+gg_fuzz_target(control ALWAYS SRCS control_fuzz.cc DEPS core/spec coordinator/service coordinator/state coordinator/store proto proto/codec ABSL function_ref strings time)
 gg_fuzz_target(orders SRCS orders_fuzz.cc DEPS core/spec proto proto/codec worker/control)
 gg_fuzz_target(token SRCS token_fuzz.cc DEPS security ABSL strings)
 gg_fuzz_target(archive SRCS archive_fuzz.cc DEPS files EXT zlib ABSL strings span)

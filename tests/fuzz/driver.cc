@@ -1,15 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Runs a fuzz target over the files of a corpus folder, then over seeded mutations of them:
-//   fuzz_idx [--runs=N] [--seconds=S] [--input-seconds=S] [--seed=N] [--only=RUN] CORPUS
+//   fuzz_idx [--runs=N] [--min-runs=N] [--seconds=S] [--input-seconds=S] [--seed=N] [--only=RUN]
+//            CORPUS
 // Ends with 0, or dies in the target; then the number of the run has been printed, and --only
 // repeats it alone. An input that takes longer than --input-seconds is printed and ends the process
-// with kStuck.
+// with kStuck. --seconds limits the CPU time, so a busy host does not shorten the test; the exit
+// status is kTooFewRuns if it ends before --min-runs mutations. The default seed is GG_SEED, or 1.
 #include <signal.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cstdio>
+#include <cstdlib>
+#include <ctime>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
@@ -21,7 +25,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
-#include "core/clock.h"
 #include "core/rng.h"
 #include "tests/fuzz/fuzz_target.h"
 #include "tests/fuzz/mutate.h"
@@ -34,20 +37,26 @@ namespace {
 
 constexpr size_t kMostBytes = 64 << 10;
 constexpr int kStuck = 3;
+constexpr int kTooFewRuns = 4;
 
 struct Arguments {
   uint64_t runs = 20000, seconds = 10, input_seconds = 20, seed = 1;
+  uint64_t min_runs = 0;
   std::optional<uint64_t> only;
   std::string corpus;
 };
 
 std::optional<Arguments> ParseArguments(int argc, char** argv) {
   Arguments arguments;
+  const char* seed = std::getenv("GG_SEED");
+  if (seed != nullptr && !absl::SimpleAtoi(seed, &arguments.seed)) return std::nullopt;
   for (int i = 1; i < argc; ++i) {
     absl::string_view text = argv[i];
     uint64_t* number = nullptr;
     if (absl::ConsumePrefix(&text, "--runs="))
       number = &arguments.runs;
+    else if (absl::ConsumePrefix(&text, "--min-runs="))
+      number = &arguments.min_runs;
     else if (absl::ConsumePrefix(&text, "--seconds="))
       number = &arguments.seconds;
     else if (absl::ConsumePrefix(&text, "--input-seconds="))
@@ -133,13 +142,17 @@ void RunOne(const Arguments& arguments, uint64_t run, const FuzzInput& input) {
   alarm(0);
 }
 
+uint64_t CpuSeconds() {
+  return static_cast<uint64_t>(std::clock() / CLOCKS_PER_SEC);
+}
+
 int Main(int argc, char** argv) {
   const std::optional<Arguments> arguments = ParseArguments(argc, argv);
   if (!arguments.has_value()) {
-    std::fprintf(
-        stderr,
-        "usage: %s [--runs=N] [--seconds=S] [--input-seconds=S] [--seed=N] [--only=RUN] CORPUS\n",
-        argv[0]);
+    std::fprintf(stderr,
+                 "usage: [GG_SEED=N] %s [--runs=N] [--min-runs=N] [--seconds=S] "
+                 "[--input-seconds=S] [--seed=N] [--only=RUN] CORPUS\n",
+                 argv[0]);
     return 2;
   }
   const std::vector<FuzzInput> corpus = ReadCorpus(arguments->corpus);
@@ -148,10 +161,9 @@ int Main(int argc, char** argv) {
     return 2;
   }
   InstallHandlers();
-  const absl::Time end = RealClock().Now() + absl::Seconds(arguments->seconds);
   const uint64_t all = corpus.size() + arguments->runs;
   uint64_t run = arguments->only.value_or(0);
-  for (; run < all && RealClock().Now() < end; ++run) {
+  for (; run < all && CpuSeconds() < arguments->seconds; ++run) {
     if (run < corpus.size()) {
       RunOne(*arguments, run, corpus[run]);
     } else {
@@ -165,6 +177,11 @@ int Main(int argc, char** argv) {
   std::printf("fuzz: %zu seeds, runs up to %llu of %llu, seed %llu\n", corpus.size(),
               static_cast<unsigned long long>(run), static_cast<unsigned long long>(all),
               static_cast<unsigned long long>(arguments->seed));
+  if (!arguments->only.has_value() && run < corpus.size() + arguments->min_runs) {
+    std::fprintf(stderr, "fuzz: fewer than %llu mutations ran; make the target faster\n",
+                 static_cast<unsigned long long>(arguments->min_runs));
+    return kTooFewRuns;
+  }
   return 0;
 }
 

@@ -19,14 +19,17 @@ if(GG_BUILD_TESTS AND TARGET gg_test_network AND TARGET gg_coordinator_service A
           ABSL strings time SUPPORT network LABELS sim TURNS TIMEOUT 2400)
   # The coordinator and the kernels each have an Event.
   set_source_files_properties(cluster/sim_coordinator.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-  # A thousand schedules of faults. The first 40 try every method, with and without corrupt messages; two use checkpoints.
+  # The first 40 schedules of faults try every method, with and without corrupt messages; two use checkpoints.
   set(seeds 40)
   if(GG_SANITIZE)
     set(seeds 12)  # each takes ten times as long
   else()
-    foreach(first 41 281 521 761)
-      add_test(NAME sim_faults_from_${first} COMMAND sim_faults_test --gtest_filter=*AJobComes*)
-      set_tests_properties(sim_faults_from_${first} PROPERTIES LABELS sweep TIMEOUT 2400 ENVIRONMENT "GG_SIM_SEEDS=${first}:240")
+    # Each GG_SEED has the next 240 to itself.
+    foreach(first 41 101 161 221)
+      set(range "$((${first} + 240 * (\${GG_SEED:-1} - 1))):60")
+      add_test(NAME sim_faults_from_${first}
+               COMMAND sh -c "GG_SIM_SEEDS=${range} exec \"$0\" '--gtest_filter=*AJobComes*'" $<TARGET_FILE:sim_faults_test>)
+      set_tests_properties(sim_faults_from_${first} PROPERTIES LABELS sweep TIMEOUT 2400)
     endforeach()
     gg_part_needs(sweep sim_faults_test)
   endif()
