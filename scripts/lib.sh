@@ -1,8 +1,25 @@
 # SPDX-License-Identifier: Apache-2.0
 # Shared by the scripts of this folder; sourced, with the project's root as working directory.
 
+# python_tools leaves it to Python to compile the few modules that are used, which it must then be allowed to keep.
+unset PYTHONDONTWRITEBYTECODE
+
 # say WORDS...: one line about what happens now, with the minutes that the script has run.
 say() { printf '\n== [%d:%02d] %s\n' $((SECONDS / 60)) $((SECONDS % 60)) "$*"; }
+
+# join_with SEPARATOR WORD...
+join_with() {
+  local joined
+  printf -v joined "%s$1" "${@:2}"
+  echo "${joined%"$1"}"
+}
+
+# How many tests run at once. Most of them wait for daemons half of the time.
+test_slots() {
+  local cpus
+  cpus=$(env -u OMP_NUM_THREADS nproc)
+  echo $((cpus < 8 ? 2 * cpus : 16))
+}
 
 has_apt() { command -v apt-get >/dev/null && command -v dpkg-query >/dev/null; }
 
@@ -57,13 +74,16 @@ build_tests() {
 }
 
 # python_tools FOLDER REQUIREMENTS: an environment of Python with these packages, made anew when the list has changed.
-python_tools() {
+python_tools() (
+  mkdir -p "$(dirname "$1")"
+  exec 8>"$1.lock"
+  flock 8
   cmp -s "$2" "$1/installed.txt" && return
   # Without pip in it: Debian has ensurepip in a package of its own.
   python3 -m venv --without-pip --clear "$1" &&
-    python3 -m pip --python "$1/bin/python" install --quiet --disable-pip-version-check -r "$2" &&
+    python3 -m pip --python "$1/bin/python" install --quiet --no-compile --disable-pip-version-check -r "$2" &&
     cp "$2" "$1/installed.txt"
-}
+)
 
 conda_program() { command -v micromamba || command -v mamba || command -v conda; }
 

@@ -16,21 +16,17 @@ if(GG_SANITIZE)
 endif()
 
 # One unittest class is one ctest entry. CTest in gg_cluster.py explains the settings.
-function(gg_cluster_test module class label timeout overlaps)
+function(gg_cluster_test module class label timeout alone)
   string(REPLACE "test_" "" short ${module})
   set(name cluster_${short}_${class})
   add_test(NAME ${name}
            COMMAND ${Python3_EXECUTABLE} -B -m unittest -v ${module}.${class}
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-  set(alone ON)
-  if(overlaps AND NOT GG_SANITIZE)
-    set(alone OFF)
-  endif()
   if(GG_SANITIZE)  # The tests' own waits are three times as long there.
     math(EXPR timeout "${timeout} * 3")
   endif()
   set_tests_properties(${name} PROPERTIES
-    LABELS ${label} TIMEOUT ${timeout} RUN_SERIAL ${alone}
+    LABELS ${label} TIMEOUT ${timeout} COST ${timeout} RUN_SERIAL ${alone}
     ENVIRONMENT "GG_BIN_DIR=${PROJECT_BINARY_DIR}/bin;GG_SOURCE_DIR=${PROJECT_SOURCE_DIR};GG_SLOW=${slow};GOSSIPGRAD_CACHE_DIR=${PROJECT_BINARY_DIR}/cache")
 endfunction()
 

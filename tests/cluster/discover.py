@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Prints the ctest entry of each test class in the given modules, for CMakeLists.txt.
 
-A line is `MODULE CLASS LABEL TIMEOUT OVERLAPS`. The modules are parsed and not imported, so that
+A line is `MODULE CLASS LABEL TIMEOUT ALONE`. The modules are parsed and not imported, so that
 configuring a build runs none of their code and needs none of their packages.
 """
 
@@ -38,7 +38,7 @@ def main():
     for definition, module in module_of.items():
         settings = settings_of(definition)
         if settings.label and has_tests(definition, module_of):
-            print(module, definition.name, settings.label, settings.timeout, settings.overlaps)
+            print(module, definition.name, settings.label, settings.timeout, settings.alone)
 
 
 if __name__ == "__main__":

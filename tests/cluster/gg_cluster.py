@@ -21,6 +21,10 @@ SLOW = os.environ.get("GG_SLOW", "0") == "1"  # a sanitizer build: bounds on how
 PATIENCE = 12 if SLOW else 4  # of a wait, which only keeps a test from hanging: long, for busy machines
 # For tests of equal bits, exact counts or fixed partners: a busy machine can make a straggler of any worker.
 LOCK_STEP = ("--set", "exchange.adaptive_deadline=false")
+# Fail points that inject times. The first gives a test four seconds to act before a short job can end. The second keeps
+# an endless job from taking the CPU of the other tests.
+SLOW_START = "step=200*sleep(20)"
+PACED = "step=sleep(2)"
 
 SYNTHETIC = """\
 apiVersion: gossipgrad.dev/v1
@@ -46,7 +50,7 @@ class CTest:
 
     label: str = "cluster"  # the part of scripts/test; "" if another script runs the class
     timeout: int = 300  # seconds
-    overlaps: bool = False  # runs beside other tests, so no assertion may depend on having the CPU
+    alone: bool = False  # no other test runs meanwhile; only for a long test whose subject is the real clock
 
     def __call__(self, test_class):
         return test_class
@@ -55,7 +59,7 @@ class CTest:
 def processes_with(token):
     """pid -> command line of every live process that carries the token."""
     found = {}
-    needle = f"GG_TEST_TOKEN={token}".encode()
+    needle = f"TEST_TOKEN={token}".encode()
     for entry in os.listdir("/proc"):
         if not entry.isdigit():
             continue
@@ -75,7 +79,7 @@ class Run:
 
     def __init__(self, *arguments, env=None, stdout=None):
         self.token = uuid.uuid4().hex
-        environment = dict(os.environ, GG_TEST_TOKEN=self.token, **(env or {}))
+        environment = dict(os.environ, TEST_TOKEN=self.token, **(env or {}))
         self.out = tempfile.TemporaryFile("w+")
         self.err = tempfile.TemporaryFile("w+")
         self.started = time.monotonic()

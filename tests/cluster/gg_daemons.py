@@ -68,7 +68,7 @@ class Daemons(Cluster):
         self.folder = tempfile.TemporaryDirectory(prefix="gg-daemons-")
         super().__init__(BIN, pathlib.Path(self.folder.name), network)
         self.token = uuid.uuid4().hex
-        self.environment["GG_TEST_TOKEN"] = self.token
+        self.environment["TEST_TOKEN"] = self.token
         self.coordinator_flags = coordinator_flags
         self.workers = []
         try:
@@ -102,11 +102,12 @@ class Daemons(Cluster):
                               check=check)
 
 
-def wait_for(condition, what, seconds=60, every=0.02):
-    deadline = time.monotonic() + seconds * PATIENCE
-    while time.monotonic() < deadline:
+def wait_for(condition, what, seconds=60, every=None):
+    """Without `every`, it looks less often the longer it has waited, because most conditions start a process."""
+    began = time.monotonic()
+    while (waited := time.monotonic() - began) < seconds * PATIENCE:
         value = condition()
         if value:
             return value
-        time.sleep(every)
+        time.sleep(every or min(0.02 + waited / 10, 0.25))
     raise AssertionError(f"waited in vain for {what}")

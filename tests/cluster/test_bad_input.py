@@ -100,7 +100,7 @@ class BadData(ClusterTest):
         self.assertIn("/nonexistent/folder", run.stderr())
 
 
-@CTest(timeout=120, overlaps=True)
+@CTest(timeout=120)
 class BadJobFile(ClusterTest):
     def test_five_mistakes_are_all_reported_with_line_and_suggestion(self):
         path = self.folder / "bad.yaml"

@@ -19,7 +19,7 @@ DEDICATED = "--set=workers.dedicated=true"
 WHY_NOT = why_not()
 
 
-@CTest(timeout=600, overlaps=True)
+@CTest(timeout=600)
 class BoundWorkers(ClusterTest):
     def setUp(self):
         super().setUp()
@@ -126,7 +126,7 @@ class BoundWorkers(ClusterTest):
 
 
 @unittest.skipIf(WHY_NOT, WHY_NOT)
-@CTest(timeout=300, overlaps=True)
+@CTest(timeout=300)
 class BlockedPorts(ClusterTest):
     def test_a_run_fails_and_another_job_names_the_cause(self):
         hosts = ("w0", "w1", "w2", "w3")

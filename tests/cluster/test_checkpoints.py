@@ -69,7 +69,7 @@ class Restarts(ClusterTest):
             cluster.ggctl("cancel", "small")
 
 
-@CTest(timeout=400, overlaps=True)
+@CTest(timeout=400)
 class Interrupted(ClusterTest):
 
     def test_the_last_line_says_how_to_go_on(self):
@@ -153,7 +153,7 @@ class ChangedJob(ClusterTest):
         self.assert_warns(warnings, "other settings: spec.data.mean changed from 0 to 0.5")
 
 
-@CTest(timeout=600, overlaps=True)
+@CTest(timeout=600)
 class WithoutACoordinator(ClusterTest):
     """Workers train on and write checkpoints while nobody hears of them."""
 

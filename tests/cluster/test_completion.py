@@ -5,14 +5,13 @@ import shutil
 import subprocess
 import unittest
 
-from gg_cluster import BIN, PATIENCE, ClusterTest, CTest
+from gg_cluster import BIN, PATIENCE, ClusterTest
 from vt import TerminalProcess
 
 # Where `completion fi` has become `completion fish`, the script for fish is printed. Its first lines:
 FISH_SCRIPT = "ggctl completion fish | source"
 
 
-@CTest(overlaps=True)
 class Shells(ClusterTest):
     def environment(self):
         # Nothing of who runs the tests: neither settings of shells nor clusters.

@@ -12,7 +12,7 @@ import tarfile
 import tempfile
 import unittest
 
-from gg_cluster import BIN, PATIENCE, CTest
+from gg_cluster import BIN, PATIENCE
 from test_real_data import npy
 
 CLASSES = ["ant", "bee", "cat"]
@@ -90,7 +90,6 @@ class LayoutTest(unittest.TestCase):
         self.assertRegex(self.ggctl("data", "inspect", path, code=2).stderr.replace(f"{self.folder}/", ""), message)
 
 
-@CTest(overlaps=True)
 class Tables(LayoutTest):
     def test_every_way_to_save_a_table_gives_the_same_labels(self):
         self.images("d/images/{i:03}.jpg")
@@ -252,7 +251,6 @@ class Tables(LayoutTest):
         self.expect("d", warning="Unicode form")
 
 
-@CTest(overlaps=True)
 class Checks(LayoutTest):
     def test_ordinary_layouts_are_silent(self):
         for names in (

@@ -5,7 +5,7 @@ import signal
 import subprocess
 import unittest
 
-from gg_cluster import BIN, LOCK_STEP, ClusterTest
+from gg_cluster import BIN, LOCK_STEP, SLOW_START, ClusterTest
 from gg_daemons import Daemons, wait_for
 from gg_machines import Machines, Network, why_not
 
@@ -30,7 +30,7 @@ def results(document):
 
 class OnOneMachine(ClusterTest):
     def test_a_healthy_cluster_that_trains_is_not_disturbed(self):
-        with Daemons(3) as daemons:
+        with Daemons(3, worker_flags=[("--fail-points", SLOW_START)] * 3) as daemons:
             daemons.ggctl("submit", "-f", self.job(samples=20000, epochs=3), "--set", "workers.min=3", "--set", "workers.max=3",
                           *LOCK_STEP)
             wait_for(lambda: json.loads(daemons.ggctl("get", "jobs", "-o", "json").stdout)["items"][0]["status"]["state"] == "Running",

@@ -9,7 +9,7 @@ import signal
 import time
 import unittest
 
-from gg_cluster import SOURCE, ClusterTest, CTest, metrics_of, steps_of
+from gg_cluster import PACED, SLOW_START, SOURCE, ClusterTest, CTest, metrics_of, steps_of
 from gg_daemons import Daemons, wait_for
 
 EXAMPLE = SOURCE / "examples" / "fashion-lenet.yaml"
@@ -20,7 +20,8 @@ class Losses(ClusterTest):
     """One `ggctl local run` each: what its user sees."""
 
     def run_job(self, workers, *more, epochs=4):
-        run = self.start("local", "run", "-f", self.job(samples=48000, epochs=epochs), "--workers", workers, "-o", "json", *more)
+        run = self.start("local", "run", "-f", self.job(samples=48000, epochs=epochs), "--workers", workers, "-o", "json", *more,
+                         env={"GOSSIPGRAD_FAIL_POINTS": SLOW_START})
         return run, run.wait_until_training(workers)
 
     def outcome(self, run, finished, lost):
@@ -73,7 +74,9 @@ class Losses(ClusterTest):
 class ByHand(ClusterTest):
     """Daemons started one by one, which outlive what happens to the others."""
 
-    LEASE = ("--lease-seconds", "3", "--heartbeat-seconds", "0.3")
+    def with_short_leases(self, workers, *flags):
+        lease = ("--lease-seconds", "3", "--heartbeat-seconds", "0.3")
+        return Daemons(workers, *lease, *flags, worker_flags=[("--fail-points", PACED)] * workers)
 
     def submit(self, cluster, workers, *more, job=None):
         cluster.ggctl("submit", "-f", job or self.long_job(), "--set", f"workers.min={workers}", "--set", f"workers.max={workers}",
@@ -114,7 +117,7 @@ class ByHand(ClusterTest):
             self.assertIn("ggctl drain w0 --undo", str(status["events"]))
 
     def test_a_worker_that_froze_comes_back_as_a_new_member(self):
-        with Daemons(3, *self.LEASE) as cluster:
+        with self.with_short_leases(3) as cluster:
             self.submit(cluster, 3)
             self.wait_for_steps(cluster, ["w0", "w1", "w2"])
             cluster.process_of["w1"].send_signal(signal.SIGSTOP)
@@ -126,7 +129,7 @@ class ByHand(ClusterTest):
             self.assertIn("ModelMerged", [event["reason"] for event in self.status(cluster)["events"]])
 
     def test_who_is_gone_with_the_coordinator_does_not_hold_the_others_up(self):
-        with Daemons(3, *self.LEASE, "--comeback-seconds", "600") as cluster:
+        with self.with_short_leases(3, "--comeback-seconds", "600") as cluster:
             self.submit(cluster, 3, "--set", "exchange.algorithm=allreduce", "--set", "exchange.collective_seconds=600")
             self.wait_for_steps(cluster, ["w0", "w1", "w2"])
             cluster.process_of["c"].kill()
@@ -155,7 +158,7 @@ class ByHand(ClusterTest):
             self.assertEqual(sorted(self.folder.rglob("*")), files)
 
     def test_a_minority_waits_where_the_job_says_so(self):
-        with Daemons(3, *self.LEASE) as cluster:
+        with self.with_short_leases(3) as cluster:
             self.submit(cluster, 3, "--set", "workers.partition=pause-minority")
             self.wait_for_steps(cluster, ["w0", "w1", "w2"])
             for name in ("c", "w1", "w2"):
@@ -172,7 +175,7 @@ class ByHand(ClusterTest):
             self.wait_for_steps(cluster, ["w0"])
 
     def test_a_worker_that_comes_late_joins(self):
-        with Daemons(2, *self.LEASE, "--settle-seconds", "0.5") as cluster:
+        with self.with_short_leases(2, "--settle-seconds", "0.5") as cluster:
             cluster.ggctl("submit", "-f", self.long_job(), "--set", "workers.min=2", "--set", "workers.max=3")
             self.wait_for_steps(cluster, ["w0", "w1"])
             cluster.start_worker()
@@ -181,7 +184,7 @@ class ByHand(ClusterTest):
             self.assertEqual(self.members(cluster), ["w0", "w1", "w2"])  # a newcomer has the last rank
 
     def test_a_job_is_scaled_down_and_up_while_it_runs(self):
-        with Daemons(3, *self.LEASE, "--settle-seconds", "0.5") as cluster:
+        with self.with_short_leases(3, "--settle-seconds", "0.5") as cluster:
             self.submit(cluster, 3)
             self.wait_for_steps(cluster, ["w0", "w1", "w2"])
             cluster.ggctl("scale", "long", "--workers", 1)
@@ -192,7 +195,7 @@ class ByHand(ClusterTest):
             self.wait_for_steps(cluster, ["w0", "w1", "w2"])
 
     def test_a_drained_worker_leaves_and_stays_idle_until_it_is_taken_back(self):
-        with Daemons(2, *self.LEASE, "--settle-seconds", "0.5") as cluster:
+        with self.with_short_leases(2, "--settle-seconds", "0.5") as cluster:
             self.submit(cluster, 2)
             self.wait_for_steps(cluster, ["w0", "w1"])
             cluster.ggctl("drain", "w0", "--reason", "new memory")
@@ -204,7 +207,7 @@ class ByHand(ClusterTest):
             self.wait_for_steps(cluster, ["w0", "w1"])
 
     def test_training_goes_on_while_the_coordinator_is_away(self):
-        with Daemons(2) as cluster:
+        with Daemons(2, worker_flags=[("--fail-points", SLOW_START)] * 2) as cluster:
             self.submit(cluster, 2, job=self.job("small", samples=48000, epochs=6))
             self.wait_for_steps(cluster, ["w0", "w1"])
             coordinator = cluster.process_of["c"]
@@ -219,7 +222,7 @@ class ByHand(ClusterTest):
             self.assertEqual([point["epoch"] for point in job["progress"]["curve"]], [1, 2, 3, 4, 5, 6])
 
     def test_a_coordinator_may_miss_the_end(self):
-        with Daemons(2) as cluster:
+        with Daemons(2, worker_flags=[("--fail-points", SLOW_START)] * 2) as cluster:
             self.submit(cluster, 2, job=self.job("small", samples=24000, epochs=2))
             self.wait_for_steps(cluster, ["w0", "w1"], more=1)
             coordinator = cluster.process_of["c"]
@@ -231,7 +234,7 @@ class ByHand(ClusterTest):
             self.assertEqual(done.returncode, 0, done.stderr)
 
 
-@CTest(timeout=900, overlaps=True)
+@CTest(timeout=900)
 class RollingRestart(ClusterTest):
     """As a StatefulSet does it: SIGTERM, wait for the exit, start a successor with that id, wait until it is ready."""
 

@@ -5,7 +5,7 @@ import os
 import signal
 import unittest
 
-from gg_cluster import BIN, LOCK_STEP, ClusterTest, CTest, metrics_of, processes_with
+from gg_cluster import BIN, LOCK_STEP, PACED, SLOW_START, ClusterTest, CTest, metrics_of, processes_with
 
 BOUND = 10  # seconds that the exit of ggctl is waited for, times PATIENCE
 NEEDS_ALL = ("--set", "workers.lost=fail")
@@ -14,7 +14,7 @@ NEEDS_ALL = ("--set", "workers.lost=fail")
 @CTest(label="kill", timeout=400)
 class Kills(ClusterTest):
     def run_long(self, workers=4, *more):
-        run = self.start("local", "run", "-f", self.long_job(), "--workers", workers, *more)
+        run = self.start("local", "run", "-f", self.long_job(), "--workers", workers, *more, env={"GOSSIPGRAD_FAIL_POINTS": PACED})
         return run, run.wait_until_training(workers)
 
     def test_killed_worker_fails_the_job_and_is_named(self):
@@ -115,7 +115,7 @@ class Frozen(ClusterTest):
     def test_others_step_on_while_one_worker_stands_still_and_all_meet_again(self):
         job = self.job("frozen", samples=48000, epochs=4)
         run = self.start("local", "run", "-f", job, "--workers", 3, "--set", "exchange.deadline_seconds=0.2", "--bin-dir",
-                         self.patient_programs(), "-o", "json", *LOCK_STEP)
+                         self.patient_programs(), "-o", "json", *LOCK_STEP, env={"GOSSIPGRAD_FAIL_POINTS": SLOW_START})
         pids = run.wait_until_training(3)
         frozen, others = pids[1], [pids[0], pids[2]]
         os.kill(frozen, signal.SIGSTOP)
@@ -140,7 +140,6 @@ class Frozen(ClusterTest):
         self.assertLess(result["consensus_distance"], 0.1, result)
 
 
-@CTest(overlaps=True)
 class KillsByState(ClusterTest):
     """The same before the first step and after the last."""
 
@@ -171,7 +170,6 @@ class KillsByState(ClusterTest):
         self.assertEqual(self.killed_in("Completing", "gg-coordinator", self.SCORES_LONG), 7)
 
 
-@CTest(overlaps=True)
 class Environment(ClusterTest):
     def test_proxy_settings_do_not_reach_the_cluster(self):
         black_hole = "http://192.0.2.1:9"

@@ -2,7 +2,7 @@
 """Workers that end when their work is done, as batch systems expect of a process."""
 import unittest
 
-from gg_cluster import PATIENCE, CTest
+from gg_cluster import PATIENCE
 from gg_daemons import Daemons
 
 JOB = """
@@ -17,7 +17,6 @@ spec:
 """
 
 
-@CTest(overlaps=True)
 class Jobs(unittest.TestCase):
     def submit(self, cluster, name, *flags, check=True):
         path = f"{cluster.folder.name}/{name}.yaml"

@@ -40,7 +40,6 @@ def wait_until(condition):
     return result
 
 
-@CTest(overlaps=True)
 class Lanes(ClusterTest):
     def setUp(self):
         super().setUp()
@@ -75,7 +74,7 @@ class Lanes(ClusterTest):
 
 
 @unittest.skipIf(WHY_NOT, WHY_NOT)
-@CTest(label="data", timeout=900)
+@CTest(label="data", timeout=900, alone=True)
 class LongLinks(ClusterTest):
     def lossy(self):
         network = self.enterContext(ShapedNetwork(3, 60, BIN / "gg-bench-delay", loss_percent=0.5))

@@ -9,7 +9,7 @@ from gg_cluster import ClusterTest, CTest
 from gg_daemons import Daemons, wait_for
 
 
-@CTest(timeout=400, overlaps=True)
+@CTest(timeout=400)
 class Logs(ClusterTest):
 
     def lines(self, cluster, *arguments):

@@ -3,11 +3,10 @@
 
 import json
 
-from gg_cluster import ClusterTest, CTest
+from gg_cluster import ClusterTest
 from gg_daemons import Daemons, wait_for
 
 
-@CTest(overlaps=True)
 class ModelWriter(ClusterTest):
     def test_a_worker_that_still_trains_writes_it_later(self):
         daemons = self.enterContext(Daemons(0))

@@ -10,7 +10,7 @@ import subprocess
 import tarfile
 import unittest
 
-from gg_cluster import BIN, PATIENCE, ClusterTest, CTest
+from gg_cluster import BIN, PATIENCE, ClusterTest
 from gg_daemons import Daemons, wait_for
 
 
@@ -61,7 +61,6 @@ def scalars_of(events):
     return found
 
 
-@CTest(overlaps=True)
 class Operate(ClusterTest):
     def ggctl(self, *arguments, code=0):
         """As a user calls it, who has named the cluster once."""

@@ -90,7 +90,6 @@ class OnFashionMnist(OwnModelTest):
         self.assertIn("takes samples of 3x32x32, the data are 1x28x28", run.stderr())
 
 
-@CTest(overlaps=True)
 class Refusals(OwnModelTest):
     # Each process has its own file there.
     HERE = "/proc/self/cwd/net.onnx"

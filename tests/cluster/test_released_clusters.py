@@ -64,7 +64,6 @@ class ReleasedTest(ClusterTest):
         self.assertEqual((team.pull("waiting") / "model.pt").read_text(), "more\n")
 
 
-@CTest(overlaps=True)
 class OldestRelease(ReleasedTest):
     def test_members_jobs_and_files_stay(self):
         self.take_over(self.enterContext(ReleasedTeam(FIXTURES / "0.3.0", self.folder / "team")))
@@ -79,7 +78,7 @@ class OldestRelease(ReleasedTest):
         self.assertEqual((team.pull("done") / "model.pt").read_text(), "weights\n")
 
 
-@CTest(label="data", overlaps=True)
+@CTest(label="data")
 class AllReleases(ReleasedTest):
     def test_members_jobs_and_files_stay(self):
         self.for_each_release(self.take_over, without=["0.3.0"])

@@ -18,7 +18,7 @@ def free_port():
         return probe.getsockname()[1]
 
 
-@CTest(timeout=400, overlaps=True)
+@CTest(timeout=400)
 class ByHand(ClusterTest):
     def setUp(self):
         super().setUp()
@@ -153,7 +153,7 @@ class ByHand(ClusterTest):
         self.assertEqual(self.ggctl("cancel", printed, "--error-unchanged").returncode, 3)
 
 
-@CTest(timeout=30, overlaps=True)
+@CTest(timeout=30)
 class Defaults(unittest.TestCase):
     def test_daemon_and_client_agree_where_to_meet(self):
         text = subprocess.run([str(BIN / "gg-coordinator"), "--help"], capture_output=True, text=True, check=True).stdout

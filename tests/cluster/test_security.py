@@ -27,7 +27,7 @@ def certs(*arguments):
     return subprocess.run([str(BIN / "ggctl"), "certs", *map(str, arguments)], capture_output=True, text=True, timeout=60)
 
 
-@CTest(timeout=600, overlaps=True)
+@CTest(timeout=600)
 class Secured(ClusterTest):
     def setUp(self):
         super().setUp()

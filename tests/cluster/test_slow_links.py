@@ -10,7 +10,7 @@ WHY_NOT = why_not()
 
 
 @unittest.skipIf(WHY_NOT, WHY_NOT)
-@CTest(timeout=600, overlaps=True)
+@CTest(timeout=600)
 class SlowLinks(ClusterTest):
     def train(self, mbits, steps, *settings):
         names = [f"w{i}" for i in range(len(mbits))]

@@ -65,7 +65,6 @@ class StragglerTest(ClusterTest):
         return Page(cluster.workers[worker]).total("gossipgrad_steps_total")
 
 
-@CTest(overlaps=True)
 class InjectedStraggler(StragglerTest):
     def test_the_job_names_it_leaves_lock_step_and_gives_its_samples_to_the_others(self):
         flags = [("--fail-points", f"step=sleep({ms})") for ms in (30, 200, 30)]
@@ -76,7 +75,7 @@ class InjectedStraggler(StragglerTest):
             wait_for(lambda: self.steps(cluster, 0) > self.steps(cluster, 1) + 50, "steps without it", every=0.2)
 
 
-@CTest(label="data", timeout=900)
+@CTest(label="data", timeout=900, alone=True)
 class Stragglers(StragglerTest):
     def test_the_others_take_over_its_samples_and_give_them_back(self):
         with Daemons(3, "--lease-seconds", "30") as cluster:

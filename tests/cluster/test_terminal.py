@@ -20,7 +20,7 @@ FACTS = ("loss ", "accuracy ", "samples/s", "exposed communication ", "ETA ")
 class OnATerminal(ClusterTest):
     def run_on_terminal(self, job, columns=120, env=None, *more):
         token = uuid.uuid4().hex
-        environment = dict(os.environ, GG_TEST_TOKEN=token, TERM="xterm-256color", LC_ALL="C.UTF-8")
+        environment = dict(os.environ, TEST_TOKEN=token, TERM="xterm-256color", LC_ALL="C.UTF-8")
         for name in ("COLUMNS", "NO_COLOR"):
             environment.pop(name, None)
         environment.update(env or {})

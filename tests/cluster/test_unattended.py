@@ -25,7 +25,7 @@ class TeamTest(ClusterTest):
         return team
 
 
-@CTest(timeout=600, overlaps=True)
+@CTest(timeout=600)
 class Results(TeamTest):
     def test_log_and_output_outlive_the_machine_and_the_coordinators_disk(self):
         team = self.open()
@@ -113,7 +113,7 @@ class Results(TeamTest):
         self.assertEqual([each.read_text() for each in self.folder.glob("checkpoint-*/saved/1/1")], ["whole1\n"])
 
 
-@CTest(timeout=600, overlaps=True)
+@CTest(timeout=600)
 class Identities(TeamTest):
     def test_a_machine_keeps_its_name_and_its_drain(self):
         team = self.open()
@@ -207,7 +207,7 @@ class Identities(TeamTest):
         self.assertEqual(sent, {"job.sh", "new", "kept.json", "data/rows", "inner/a"})
 
 
-@CTest(timeout=600, overlaps=True)
+@CTest(timeout=600)
 class Costs(TeamTest):
     def test_no_process_outlives_its_job_or_its_worker(self):
         team = self.open()

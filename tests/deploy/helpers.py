@@ -45,7 +45,7 @@ class DeployTest(unittest.TestCase):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="gg-deploy-")))
         (self.folder / "small.yaml").write_text(JOB)
         self.token = uuid.uuid4().hex
-        self.environment = dict(os.environ, GG_TEST_TOKEN=self.token, PATH=f"{BIN}:{os.environ['PATH']}:/usr/sbin",
+        self.environment = dict(os.environ, TEST_TOKEN=self.token, PATH=f"{BIN}:{os.environ['PATH']}:/usr/sbin",
                                 GOSSIPGRAD_CACHE_DIR=str(self.folder / "cache"))
         self.addCleanup(self.end_all)
 

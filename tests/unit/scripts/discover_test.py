@@ -12,7 +12,7 @@ MODULE = """
 class Base(ClusterTest):
     def helper(self): ...
 
-@CTest(label="kill", timeout=9, overlaps=True)
+@CTest(label="kill", timeout=9, alone=True)
 class Marked(Base):
     def test_it(self): ...
 

@@ -24,7 +24,7 @@ target_include_directories(small PRIVATE .)
 class Lint(unittest.TestCase):
     def setUp(self):
         self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())).resolve()
-        self.environment = os.environ | {"GG_LINT_TOOLS": str(ROOT / "build/lint-test-tools"), "GG_LINT_ALL": "",
+        self.environment = os.environ | {"GG_LINT_TOOLS": str(ROOT / "build/lint-tools"), "GG_LINT_ALL": "",
                                          "XDG_CACHE_HOME": str(self.root / "build/cache")}
         shutil.copytree(ROOT / "scripts", self.root / "scripts")
         for name in ("pyproject.toml", ".clang-tidy", ".gitignore", "cmake/GgLayers.cmake"):
