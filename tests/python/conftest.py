@@ -1,42 +1,56 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Lets the tests' scripts fork from a process that has torch loaded, and gives them GPUs.
+"""Sorts the tests into parts, lets their scripts fork from a process that has torch loaded, and gives them GPUs.
 
-A forked script has another pid and parent than its launcher sees. So the scripts of a test marked `plain` or `long`
-start as a user's do, and so do all with TEST_PLAIN=1. With an empty TEST_PLAIN, all fork. These names lack the
-prefix GG_, because a worker hides such variables from its script. On the mock GPU, long tests fork too.
+A forked script has another pid, parent and process group than its launcher sees, and torch is already imported. So
+the scripts of a test marked `plain` start as a user's do, and so do all with TEST_PLAIN=1. These names lack the
+prefix GG_, because a worker hides such variables from its script.
 """
 
 import contextlib
 import os
+import tempfile
 
 import gpus
 import pytest
 from fork_start import start_fork_server
+from parts import PACKAGE_MODULES, PARTS, is_in, part_of
+
+MARKS = (
+    "long: runs in `scripts/test long`",
+    "package: runs in `scripts/test-directory python`, unless it is long",
+    "plain: its scripts do not fork from a server",
+    "early: starts before the others, because it takes minutes",
+    "gpu(count, mock_only=False): its scripts get so many GPUs",
+    *(f"{part}: runs in `scripts/test {part}`" for part in PARTS),
+)
 
 
 def pytest_configure(config):
-    config.addinivalue_line("markers", "long: runs in `scripts/test long`")
-    config.addinivalue_line("markers", "plain: its scripts do not fork from a server")
-    config.addinivalue_line("markers", "gpu(count, mock_only=False): its scripts get so many GPUs")
+    for mark in MARKS:
+        config.addinivalue_line("markers", mark)
+    # The workers of xdist inherit the variable, and so share the servers.
+    if not os.environ.get("TEST_PLAIN") and "TEST_FORK_SERVERS" not in os.environ:
+        stack = contextlib.ExitStack()
+        config.add_cleanup(stack.close)
+        directory = stack.enter_context(tempfile.TemporaryDirectory())
+        addresses = [f"{directory}/socket-{number}" for number in range(2)]
+        for address in addresses:
+            stack.enter_context(start_fork_server(address))
+        os.environ["TEST_FORK_SERVERS"] = os.pathsep.join(addresses)
 
 
-@pytest.fixture(scope="session", autouse=True)
-def fork_servers(request, tmp_path_factory):
-    uses_cpu = not all(item.get_closest_marker("gpu") for item in request.session.items)
-    with contextlib.ExitStack() as stack:
-        if uses_cpu and not os.environ.get("TEST_PLAIN") and "TEST_FORK_SERVERS" not in os.environ:
-            addresses = [str(tmp_path_factory.mktemp("fork") / "socket") for _ in range(2)]
-            for address in addresses:
-                stack.enter_context(start_fork_server(address))
-            os.environ["TEST_FORK_SERVERS"] = os.pathsep.join(addresses)
-        yield
+@pytest.hookimpl(tryfirst=True)  # The option -m must see these marks.
+def pytest_collection_modifyitems(items):
+    for item in items:
+        item.add_marker(part_of(item))
+        if is_in(item, PACKAGE_MODULES):
+            item.add_marker("package")
+    items.sort(key=lambda item: not item.get_closest_marker("early"))
 
 
 @pytest.fixture(autouse=True)
 def plain_processes(request, monkeypatch):
-    marks = {mark.name for mark in request.node.iter_markers()}
-    is_marked = "plain" in marks or ("long" in marks and "gpu" not in marks)
-    if is_marked and "TEST_PLAIN" not in os.environ:
+    if request.node.get_closest_marker("plain"):
         monkeypatch.setenv("TEST_PLAIN", "1")
 
 

@@ -95,9 +95,9 @@ def adopt_environment(environment):
     # The search for leaked processes reads /proc/PID/environ, which shows only the memory of the first environment.
     getenv = ctypes.CDLL(None).getenv
     getenv.restype = ctypes.c_void_p
-    token = environment.get("GG_TEST_TOKEN", "").encode()
-    assert len(token) <= len(os.environ["GG_TEST_TOKEN"])
-    ctypes.memmove(getenv(b"GG_TEST_TOKEN"), token, len(token))
+    token = environment.get("TEST_TOKEN", "").encode()
+    assert len(token) <= len(os.environ["TEST_TOKEN"])
+    ctypes.memmove(getenv(b"TEST_TOKEN"), token, len(token))
     os.environ.clear()
     os.environ.update(environment)
     tempfile.tempdir = None
@@ -138,6 +138,25 @@ def forget_missing_gpus():
                 function.cache_clear()
 
 
+def keep_loaded_at_exit():
+    """Spares each program the teardown of the preloaded libraries, which costs ten times as much as its start.
+
+    Exit handlers run in reverse order, so the program's own objects, modules and libraries still end as usual.
+    """
+    preloaded = [name for name in sys.modules if name.partition(".")[0] not in (*sys.stdlib_module_names, "__main__")]
+    ctypes.pythonapi.Py_IncRef(ctypes.py_object(dict(sys.modules)))
+    atexit.register(forget_modules, preloaded)
+    libc = ctypes.CDLL(None)
+    libc.on_exit(libc._exit, None)  # on_exit passes the exit status on.
+    libc.__cxa_atexit(libc.fflush, None, None)
+
+
+def forget_modules(names):
+    """The interpreter clears only the modules that it knows."""
+    for name in names:
+        sys.modules.pop(name, None)
+
+
 def run_without_unloading(arguments):
     """Skips the interpreter's teardown, in which Triton would list all objects that gc.freeze() has kept as leaks."""
     code = 0
@@ -162,6 +181,7 @@ def main():
             importlib.import_module(module)
     if "mock_cuda" in sys.modules:
         forget_missing_gpus()
+    keep_loaded_at_exit()
     gc.freeze()
     request, descriptors = serve(socket.socket(fileno=int(sys.argv[1])))
     os.setsid()

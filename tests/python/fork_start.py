@@ -14,5 +14,5 @@ def start_fork_server(address, **variables):
         listener.bind(address)
         listener.listen()
         command = [sys.executable, "-u", Path(__file__).with_name("fork_server.py"), str(listener.fileno())]
-        environment = dict(os.environ, GG_TEST_TOKEN="-" * 64, **variables)
+        environment = dict(os.environ, TEST_TOKEN="-" * 64, **variables)
         return subprocess.Popen(command, stdin=subprocess.PIPE, pass_fds=[listener.fileno()], env=environment)

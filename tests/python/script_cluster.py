@@ -61,6 +61,15 @@ def children_of(pid):
         return []
 
 
+def program_of(pid):
+    """Returns the pid of the forked program for which that process stands in (site/fork_client.py), or else its own."""
+    try:
+        _, stands_in, program = pathlib.Path(f"/proc/{pid}/comm").read_text().partition("fork:")
+    except OSError:  # It has ended.
+        return None
+    return int(program) if stands_in else pid
+
+
 class ScriptCluster(Daemons):
     def __init__(self, workers, *coordinator_flags, flags=()):
         self.flags, self.client = ("--allow-scripts", *flags), ()
@@ -99,4 +108,4 @@ class ScriptCluster(Daemons):
     def script_of(self, worker):
         """The pid of that worker's script, or None."""
         scripts = [pid for supervisor in children_of(self.process_of[worker].pid) for pid in children_of(supervisor)]
-        return scripts[0] if scripts else None
+        return program_of(scripts[0]) if scripts else None

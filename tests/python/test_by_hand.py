@@ -13,6 +13,7 @@ sys.path.append(str(ROOT / "tests/python/scripts"))
 import by_hand
 import unserved
 
+pytestmark = pytest.mark.xdist_group("by_hand")  # One worker runs the launches that its tests share.
 STAYING = "gossipgrad: staying on torch's collectives: "
 
 

@@ -214,7 +214,8 @@ def test_a_kill_and_a_join_leave_no_sample_unread(tmp_path, algorithm):
         assert Page(cluster.workers[0]).total("gossipgrad_script_value") > 0
         cluster.process_of["w1"].kill()
         joiner = cluster.start_worker(*cluster.flags)
-        pid = wait_for(lambda: cluster.script_of(joiner), "the joining worker's script")
+        wait_for(lambda: cluster.script_of(joiner) in steps_by_process(tmp_path), "the joining worker's script")
+        pid = cluster.script_of(joiner)
         status = cluster.outcome("job")
         log = cluster.ggctl("logs", "job").stdout
     assert "trained as rank" in log

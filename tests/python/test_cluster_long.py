@@ -113,6 +113,7 @@ def inject_until_over(cluster, draw, injected):
         time.sleep(draw.uniform(0.3, 1.2))
 
 
+@pytest.mark.early
 def test_jobs_survive_faults_with_every_sample_read(tmp_path):
     draw = random.Random(int(os.environ.get("GG_SEED", "1")))
     wanted, injected = int(os.environ.get("TEST_FAULTS", "200")), collections.Counter()
@@ -134,6 +135,7 @@ def test_jobs_survive_faults_with_every_sample_read(tmp_path):
         print(f"job {number} {fields}: {dict(injected)}", flush=True)
 
 
+@pytest.mark.early
 def test_groups_with_16_bit_weights_survive_faults(tmp_path):
     draw, injected = random.Random(int(os.environ.get("GG_SEED", "1"))), collections.Counter()
     while injected.total() < int(os.environ.get("TEST_FAULTS", "200")):

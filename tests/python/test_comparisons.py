@@ -29,11 +29,12 @@ FAMILIES = {
 
 
 @pytest.mark.long
+@pytest.mark.early
 @pytest.mark.parametrize("fault", ["no-exchange", "dropped-share", "halved-steps"])
 def test_a_spoiled_training_fails_every_comparison(fault, tmp_path):
     tests = [f"{Path(__file__).parent}/{test}" for test, _ in FAMILIES.values()]
     options = ["-q", "-p", "no:cacheprovider", "--tb=short", "--junitxml", tmp_path / "report.xml"]
-    environment = dict(os.environ, TEST_FAULT=fault, TEST_PLAIN="")
+    environment = dict(os.environ, TEST_FAULT=fault)
     subprocess.run([sys.executable, "-m", "pytest", *options, *tests], env=environment, timeout=1800)
     cases = ElementTree.parse(tmp_path / "report.xml").iter("testcase")
     failures = {case.get("name"): case.findtext("failure", "") for case in cases}

@@ -42,8 +42,9 @@ def test_the_empty_step_of_a_distributed_load_does_not_count(tmp_path):
 
 @long
 @pytest.mark.parametrize(("program", "loaded"), [("ddp", [False, None]), ("loads_weights_on_rank_0", [None, None])])
+@pytest.mark.plain
 def test_only_a_rank_that_is_sure_says_that_nothing_was_loaded(tmp_path, program, loaded):
-    machines = run_ranks([*PROGRAM, program], [tmp_path] * 2, hello=NEW_WORKER, TEST_PLAIN=1)
+    machines = run_ranks([*PROGRAM, program], [tmp_path] * 2, hello=NEW_WORKER)
     assert [requests[0].get("loaded") for requests in machines] == loaded
 
 

@@ -28,11 +28,6 @@ CELLS = [(algorithm, *row) for row in ROWS for algorithm in ALGORITHMS]
 SLOW_MESSAGES = ("--fail-points", "message.read=sleep(8)")
 
 
-@pytest.fixture(autouse=True)
-def plain_processes() -> None:
-    """Replaces the fixture of conftest.py, so that the long cells fork their scripts too."""
-
-
 def submit(cluster: ScriptCluster, out: Path, loop: str, ending: str, **fields: Any) -> None:
     command = [sys.executable, str(ROOT / "tests/python/scripts/endings.py"), str(out), loop, ending]
     cluster.submit("job", command, 3, **fields)

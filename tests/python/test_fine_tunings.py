@@ -22,6 +22,7 @@ def libraries():
 
 
 @pytest.mark.parametrize("method", ["qlora", "dpo", "grpo"])
+@pytest.mark.early
 def test_a_trainer_of_trl_sends_a_tenth_and_learns_as_much(tmp_path, libraries, method):
     names = [f"{method}:{seed}" for seed in SEEDS]
     options = {"script": SCRIPTS / "fine_tunings.py", "wrapper": [SCRIPTS / "accelerate_on_cpus.py"], **libraries}

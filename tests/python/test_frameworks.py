@@ -174,6 +174,7 @@ def test_a_job_in_steps_resumes_with_fewer_workers_of_more_processes(tmp_path, m
 
 @pytest.mark.long
 @pytest.mark.parametrize("framework", ["transformers", "lightning"])
+@pytest.mark.plain  # Here the import of torch loads the package.
 def test_a_trainer_without_its_adapter_is_told_at_its_first_update(tmp_path, framework):
     python, path, *arguments = script(tmp_path, framework, "--plain", "--epochs", 1)
     source = Path(path).read_text().replace("import gossipgrad", "").replace('"ddp", "devices": 2', '"auto"')
@@ -186,6 +187,7 @@ def test_a_trainer_without_its_adapter_is_told_at_its_first_update(tmp_path, fra
 
 @pytest.mark.long
 @pytest.mark.parametrize("framework", FRAMEWORKS)
+@pytest.mark.plain  # The teardown of torch is the subject.
 def test_an_exception_in_a_group_is_the_last_word(tmp_path, framework):
     (tmp_path / "raise-1").touch()
     _, said = local_run(1, script(tmp_path, framework), 8, script__processes=2)

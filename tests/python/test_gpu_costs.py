@@ -38,14 +38,17 @@ def added(tmp_path_factory, use_gpus):
 
 
 @pytest.mark.parametrize("name", MAX_WAITS)
+@pytest.mark.xdist_group("added")
 def test_a_step_between_reviews_adds_no_wait_or_one(added, name):
     assert added[name]["waits"] <= MAX_WAITS[name]
 
 
+@pytest.mark.xdist_group("added")
 def test_a_planted_wait_is_counted(added):
     assert added["ddp_with_a_planted_wait"]["waits"] > added["ddp"]["waits"]
 
 
+@pytest.mark.xdist_group("added")
 def test_fsdp_adds_operators_for_each_layer_and_none_for_each_tensor(added):
     assert added["fsdp_with_many_tensors"]["operators"] <= added["fsdp"]["operators"]
     assert added["fsdp"]["operators"] <= SHARDED_LAYERS * MAX_LAYER_OPERATORS

@@ -23,7 +23,6 @@ from gossipgrad import LaunchError, select_device
 from gossipgrad._launch import attach, programs
 from gossipgrad._launch.addresses import listen_ip, resolve
 
-pytestmark = pytest.mark.plain
 SECONDS = 180
 TORCHRUN = [sys.executable, "-m", "torch.distributed.run", "--local-addr=127.0.0.1"]
 LAUNCHERS = ("RANK", "WORLD_SIZE", "LOCAL_", "MASTER_", "TORCHELASTIC_", "SLURM_", "GOSSIPGRAD_", "GGCTL_")
@@ -94,7 +93,7 @@ class Machine:
         (directory / "tmp").mkdir()
 
     def start(self, *command, **variables):
-        own = {"TEST_MARK": self.mark, "TMPDIR": str(self.directory / "tmp"), "OMP_NUM_THREADS": "1"}
+        own = {"TEST_TOKEN": self.mark, "TMPDIR": str(self.directory / "tmp"), "OMP_NUM_THREADS": "1"}
         own |= {"GLOO_SOCKET_IFNAME": "lo"}
         path = self.directory / f"{len(self.logs)}.log"
         with path.open("w") as log:
@@ -278,6 +277,7 @@ def test_torchrun_restarts_scripts_that_failed(machine):
 
 
 @pytest.mark.parametrize("victim", ["torchrun", "rank 0"])
+@pytest.mark.plain  # A forked script would end with its stand-in in any case.
 def test_nothing_is_left_after_a_kill(victim, machine):
     torchrun = machine.torchrun(2, "hold")
     script = machine.training(0)

@@ -57,6 +57,7 @@ def record(outputs):
     GUIDE.write_text(page)
 
 
+@pytest.mark.early
 def test_the_guide(cloud):
     cloud.open()
     laptop, token = cloud.laptop, cloud.join.split()[-1]

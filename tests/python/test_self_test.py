@@ -70,7 +70,7 @@ def test_a_failure_is_named(found, message):
 
 def test_a_part_that_misses_its_deadline_leaves_no_process(monkeypatch):
     token = f"self-test-{time.time_ns()}"
-    monkeypatch.setenv("GG_TEST_TOKEN", token)
+    monkeypatch.setenv("TEST_TOKEN", token)
     with pytest.raises(Error, match="not ended in time"):
         parts.compare_ggrun("cpu", time.monotonic(), {})
     assert not processes_with(token)

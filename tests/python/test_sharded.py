@@ -15,6 +15,7 @@ if torch.__version__ < "2.9":
 
 import sharded
 
+pytestmark = pytest.mark.xdist_group("sharded")  # One worker runs the launches that its tests share.
 launch = functools.partial(on_one_machine, processes=4, script=sharded.__file__)
 
 
@@ -44,6 +45,7 @@ def assert_like_fsdp(name, compressed, fsdp):
 
 
 @pytest.mark.parametrize("name", sharded.CASES)
+@pytest.mark.early
 def test_what_fsdp_promises_holds_under_compression(name, fsdp, compressed):
     assert_like_fsdp(name, compressed, fsdp)
 

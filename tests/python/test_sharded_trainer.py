@@ -11,6 +11,7 @@ PROGRAM = [ROOT / "tests/python/scripts" / name for name in ("accelerate_on_cpus
 
 
 @pytest.mark.long
+@pytest.mark.early
 def test_a_fine_tuning_ends_at_fsdps_loss_and_resumes_with_either_launcher(tmp_path, capfd):
     def fine_tune(name, launcher, *checkpoint):
         """Returns the training losses and the validation losses, each by step."""

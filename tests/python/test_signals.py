@@ -65,7 +65,8 @@ TWICE = "import subprocess, sys; [p.wait() for p in [subprocess.Popen(sys.argv[1
 LAUNCHER = [sys.executable, "-c", CALL]
 SANDBOX = ["unshare", "--map-root-user", "--net"]
 TRAIN = [sys.executable, "train.py"]
-pytestmark = pytest.mark.plain
+pytestmark = pytest.mark.plain  # The tree of processes is the subject.
+long = pytest.mark.long
 KEEP = "checkpoint.folder=kept"
 
 
@@ -144,7 +145,7 @@ def test_ctrl_c_writes_a_checkpoint_that_resumes_under_another_name(machine):
 
 @pytest.mark.parametrize(
     ("number", "word"),
-    [(signal.SIGINT, ""), pytest.param(signal.SIGTERM, "", marks=pytest.mark.long), (signal.SIGTERM, "exits")],
+    [(signal.SIGINT, ""), *(pytest.param(signal.SIGTERM, word, marks=long) for word in ("", "exits"))],
 )
 def test_a_signal_to_torchrun_writes_the_checkpoint(number, word, machine):
     torchrun = machine.torchrun(2, word, GOSSIPGRAD_SET=KEEP)
@@ -160,7 +161,11 @@ def test_a_signal_to_torchrun_writes_the_checkpoint(number, word, machine):
 
 @pytest.mark.parametrize(
     "command",
-    [[*LAUNCHER, *TRAIN, "breaks"], [*TORCHRUN, "--standalone", "train.py", "exits"], [*SANDBOX, *TRAIN]],
+    [
+        [*LAUNCHER, *TRAIN, "breaks"],
+        [*TORCHRUN, "--standalone", "train.py", "exits"],
+        pytest.param([*SANDBOX, *TRAIN], marks=long),
+    ],
     ids=["launcher", "torchrun", "sandbox"],
 )
 def test_sigterm_to_every_process_of_a_worker_writes_the_checkpoint(command, machine):

@@ -135,6 +135,7 @@ class Soak:
 
 @pytest.mark.long
 @pytest.mark.skipif(bool(OBSTACLE), reason=str(OBSTACLE))
+@pytest.mark.early
 def test_every_job_ends_and_every_success_keeps_its_model_and_its_log(tmp_path):
     with Cloud(tmp_path) as cloud:
         cloud.open()

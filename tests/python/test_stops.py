@@ -23,6 +23,8 @@ IN_CI = {
     ("resize", "script", "shared", "after"),
     ("failure", "ddp", "private", "during"),
 }
+PLAIN = {("preemption", "script", "shared", "after"), ("preemption", "ddp", "shared", "before")}
+SAVE_STEPS = 20
 LEAVING = {"preemption": ["box0"], "eviction": ["box1"], "suspension": ["box0", "box1"]}
 BUILT_IN_JOB = """
 apiVersion: gossipgrad.dev/v1
@@ -66,7 +68,7 @@ class Row:
             fields["script.ddp"] = "true"
             command += ["--saves", self.saves, "--moment", self.moment]
         else:
-            fields["checkpoint.every_steps"] = 10**4 if self.moment == "before" else 20
+            fields["checkpoint.every_steps"] = 10**4 if self.moment == "before" else SAVE_STEPS
             fields["checkpoint.save_wait_seconds"] = 1
             fields["workers.min_left"] = 2 if self.cause in LEAVING else 1
         flags = ["--workers=2", *(f"--set={name}={value}" for name, value in fields.items())]
@@ -146,34 +148,53 @@ def check_ddp_program(row):
         assert last_save > (20 if row.cause in ("drain", "pause", "resize") else 10)
 
 
-def check_gossip_job(row):
-    before = row.team.status("job")
-    row.stop()
-    if row.cause in ("drain", "resize", "failure"):  # The other worker continues from where it is.
-        row.await_status("a new view", lambda status: status["view"] > before["view"])
-        assert row.team.status("job")["progress"]["step"] >= before["progress"]["step"]
-        row.await_status("steps", lambda status: status["progress"]["step"] > 2 * before["progress"]["step"] + 10)
-        assert row.team.status("job")["restarts"] == 0
-        return
-    reached = (row.team.status("job") if row.cause == "limit" else before)["progress"]["step"]
+def resumed_step(row):
     row.resume()
     event, *_ = wait_for(lambda: row.team.events("job", "Resumed"), "the job to resume", seconds=120, every=0.2)
+    return int(re.search(r"at step (\d+)", event)[1])
+
+
+def check_stopped_gossip_job(row):
+    before = row.team.status("job")
+    row.stop()
+    reached = (row.team.status("job") if row.cause == "limit" else before)["progress"]["step"]
     # A pause takes a checkpoint that is being written.
-    least = min(reached, 20) if (row.cause, row.moment) == ("pause", "during") else reached
-    assert int(re.search(r"at step (\d+)", event)[1]) >= least
+    least = min(reached, SAVE_STEPS) if (row.cause, row.moment) == ("pause", "during") else reached
+    assert resumed_step(row) >= least
 
 
-@pytest.mark.parametrize(
-    "case",
-    [
-        pytest.param(case, id="-".join(case), marks=[] if case in IN_CI else [pytest.mark.long])
-        for case in itertools.product(CAUSES, KINDS, DISKS, MOMENTS)
-    ],
-)
+def check_continuing_gossip_job(row):
+    """The other worker continues from where it is, and its saves hold the steps that it has taken since."""
+    before = row.team.status("job")
+    row.stop()
+    row.await_status("a new view", lambda status: status["view"] > before["view"])
+    changed_at = row.team.status("job")["progress"]["step"]
+    assert changed_at >= before["progress"]["step"]
+    row.await_status("steps", lambda status: status["progress"]["step"] > changed_at + 2 * SAVE_STEPS)
+    assert row.team.status("job")["restarts"] == 0
+    row.cause = "pause"
+    row.stop()
+    row.add_worker("replacement")
+    assert resumed_step(row) > changed_at
+
+
+def as_parameter(case):
+    marks = [] if case in IN_CI else [pytest.mark.long]
+    if case in PLAIN:
+        marks.append(pytest.mark.plain)
+    return pytest.param(case, id="-".join(case), marks=marks)
+
+
+@pytest.mark.parametrize("case", [as_parameter(case) for case in itertools.product(CAUSES, KINDS, DISKS, MOMENTS)])
 def test_the_step_of_the_resume(tmp_path, case):
     with Team(tmp_path) as team:
         team.open()
         row = Row(team, *case)
         row.submit()
         row.await_moment()
-        (check_ddp_program if row.kind == "ddp" else check_gossip_job)(row)
+        if row.kind == "ddp":
+            check_ddp_program(row)
+        elif row.cause in ("drain", "resize", "failure"):
+            check_continuing_gossip_job(row)
+        else:
+            check_stopped_gossip_job(row)

@@ -13,6 +13,7 @@ from trainer_records import Records, free_port
 
 
 @pytest.mark.long
+@pytest.mark.early
 def test_faults_change_neither_samples_nor_weights(tmp_path):
     faults = draw_faults(["notice", "kill", "freeze", "coordinator"], 5, int(os.environ.get("TEST_SEED", 1)))
     undisturbed = Records(tmp_path / "undisturbed")
@@ -46,6 +47,7 @@ def test_faults_change_neither_samples_nor_weights(tmp_path):
         pytest.param([sys.executable, "-m", "torch.distributed.run", "--no-python"], id="torchrun"),
     ],
 )
+@pytest.mark.plain  # The notice goes to the program's process group, with its loaders.
 def test_a_notice_costs_no_step_behind_a_launcher_and_with_compression(tmp_path, launcher):
     with Job(tmp_path) as job:
         job.start({"max_steps": 30, "save_strategy": "no"}, launcher, mode="compress")
@@ -56,6 +58,7 @@ def test_a_notice_costs_no_step_behind_a_launcher_and_with_compression(tmp_path,
 
 
 @pytest.mark.long
+@pytest.mark.plain  # torchrun signals the process group of each rank.
 def test_ggrun_saves_on_sigterm_and_resumes(tmp_path):
     records = Records(tmp_path)
     (tmp_path / "slow").write_text("0.2")

@@ -21,6 +21,7 @@ from gossipgrad._compression.transport.host_group import HostGroup
 sys.path.append(str(ROOT / "tests/python/scripts"))
 import unchanged
 
+pytestmark = pytest.mark.xdist_group("unchanged")  # One worker runs the launches that its tests share.
 SCRIPT = unchanged.__file__
 TORCHRUN, GGRUN = [sys.executable, "-m", "torch.distributed.run"], [BIN / "ggrun"]
 ONE_MACHINE = ["--rdzv-backend=c10d", "--rdzv-endpoint=127.0.0.1:0", "--local-addr=127.0.0.1", "--nproc-per-node"]
@@ -37,7 +38,7 @@ CASES = [name for name in unchanged.CASES if "hsdp" not in name or torch.__versi
 def run_all(directory, *commands, **variables):
     """At once. No process and no key may be left."""
     token = uuid.uuid4().hex
-    environment = {**os.environ, "GLOO_SOCKET_IFNAME": "lo", "GG_TEST_TOKEN": token, "TMPDIR": directory, **variables}
+    environment = {**os.environ, "GLOO_SOCKET_IFNAME": "lo", "TEST_TOKEN": token, "TMPDIR": directory, **variables}
     children = [subprocess.Popen([*map(str, command)], env=environment) for command in commands]
     try:
         assert [child.wait(600) for child in children] == [0] * len(children)
@@ -94,6 +95,7 @@ def assert_like(name, ours, ddp):
 
 
 @pytest.mark.parametrize("name", CASES)
+@pytest.mark.early
 def test_what_ddp_promises_holds_under_compression(name, ddp, compressed):
     assert_like(name, compressed[name], ddp[name])
 

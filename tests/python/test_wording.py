@@ -42,9 +42,7 @@ READ_SIZE = "steps = 8 * accelerator.num_processes\n"
 
 def run(out, source, code=0, name="train.py"):
     (out / name).write_text(source)
-    # The fork server takes a command that contains "torch, gossipgrad". The comment leaves the imports to the script.
-    command = f"import runpy; runpy.run_path({name!r}, run_name='__main__')  # torch, gossipgrad"
-    return local_run(2, [sys.executable, "-c", command], code, script__directory=out)
+    return local_run(2, [sys.executable, name], code, script__directory=out)
 
 
 @pytest.mark.parametrize(

@@ -5,6 +5,7 @@ The stand-in passes signals on, and ends with the program's status. If the stand
 """
 
 import contextlib
+import importlib.util
 import marshal
 import os
 import signal
@@ -13,7 +14,7 @@ import sys
 
 LAUNCHERS = ("torch.distributed.run", "gossipgrad.run")
 FORWARDED = (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM, signal.SIGUSR1, signal.SIGUSR2)
-SCRIPTS = os.path.join(os.path.dirname(os.path.dirname(__file__)), "scripts")
+FORWARDED += (signal.SIGRTMIN + 3,)  # A worker asks a stalled program for its stack.
 
 
 def loads_torch(arguments):
@@ -25,7 +26,7 @@ def loads_torch(arguments):
         case ["-c", code, *_]:
             return "torch, gossipgrad" in code
         case [path, *_]:
-            return os.path.dirname(path) == SCRIPTS
+            return path.endswith(".py") and os.path.isfile(path) and importlib.util.find_spec("torch") is not None
     return False
 
 
@@ -60,7 +61,10 @@ def run_in_server(addresses):
         for descriptor in descriptors:
             if descriptor > 2:
                 os.close(descriptor)
-        forward_signals(int(server.recv(32)))
+        pid = int(server.recv(32))
+        with open("/proc/self/comm", "w") as name:  # script_cluster.py finds the program by it.
+            name.write(f"fork:{pid}")
+        forward_signals(pid)
         exit_with(int(server.recv(32) or -signal.SIGKILL))  # Without an answer, the tests have ended.
 
 
