@@ -17,8 +17,16 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
+  # The other jobs, and the long tests, take the programs' objects from this job's compiler cache.
+  programs:
+    uses: ./.github/workflows/job.yml
+    with:
+      name: programs
+      command: .ci/run programs
+
   build:
     name: ${{ matrix.name }}
+    needs: programs
     strategy:
       fail-fast: false
       matrix:

@@ -48,11 +48,22 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - uses: actions/cache/restore@v5
+        with:
+          path: /var/cache/ccache
+          key: ccache-programs-${{ github.sha }}
+          restore-keys: ccache-programs-
       - uses: actions/cache@v5
         with:
           path: /var/cache/ccache
           key: ccache-${{ inputs.name }}-${{ github.sha }}
           restore-keys: ccache-${{ inputs.name }}-
+      - uses: actions/cache@v5
+        with:
+          path: ~/.cache/gossipgrad  # what clang-tidy and mypy have seen
+          key: lint-${{ inputs.name }}-${{ github.sha }}
+          restore-keys: lint-${{ inputs.name }}-
+        if: ${{ inputs.name == 'lint' }}
       - run: ${{ inputs.command }}
       - uses: actions/upload-artifact@v7
         if: ${{ !cancelled() }}

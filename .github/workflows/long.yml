@@ -39,9 +39,15 @@ jobs:
     uses: ./.github/workflows/job.yml
     with:
       name: long-${{ matrix.part }}
-      command: scripts/test ${{ matrix.part }}
+      command: GG_SEED=${{ github.run_number }} scripts/test ${{ matrix.part }}
       minutes: 360
       # `node` needs the host's cgroups, in version 1, which GitHub's own runners do not have.
       runner: ${{ matrix.part == 'node' && vars.CGROUP_V1_RUNNER || 'ubuntu-24.04' }}
       container-options: ${{ matrix.part == 'node' && '--cgroupns host --volume /sys/fs/cgroup:/sys/fs/cgroup' || '' }}
       skips-fail: ${{ matrix.part != 'node' || vars.CGROUP_V1_RUNNER != '' }}
+
+  lint:
+    uses: ./.github/workflows/job.yml
+    with:
+      name: long-lint
+      command: GG_LINT_ALL=1 .ci/run lint
