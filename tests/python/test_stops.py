@@ -148,10 +148,15 @@ def check_ddp_program(row):
         assert last_save > (20 if row.cause in ("drain", "pause", "resize") else 10)
 
 
-def resumed_step(row):
+def resume_job(row, reasons):
+    """Returns the step of the checkpoint that the job has loaded, and the view in which it was saved."""
+
+    def events():
+        return [event for reason in reasons for event in row.team.events("job", reason)]
+
     row.resume()
-    event, *_ = wait_for(lambda: row.team.events("job", "Resumed"), "the job to resume", seconds=120, every=0.2)
-    return int(re.search(r"at step (\d+)", event)[1])
+    event, *_ = wait_for(events, "the job to resume", seconds=120, every=0.2)
+    return int(re.search(r"at step (\d+)", event)[1]), int(re.search(r"-view-(\d+)", event)[1])
 
 
 def check_stopped_gossip_job(row):
@@ -160,7 +165,8 @@ def check_stopped_gossip_job(row):
     reached = (row.team.status("job") if row.cause == "limit" else before)["progress"]["step"]
     # A pause takes a checkpoint that is being written.
     least = min(reached, SAVE_STEPS) if (row.cause, row.moment) == ("pause", "during") else reached
-    assert resumed_step(row) >= least
+    step, _ = resume_job(row, ["Resumed"])
+    assert step >= least
 
 
 def check_continuing_gossip_job(row):
@@ -175,7 +181,9 @@ def check_continuing_gossip_job(row):
     row.cause = "pause"
     row.stop()
     row.add_worker("replacement")
-    assert resumed_step(row) > changed_at
+    step, view = resume_job(row, ["Resumed", "Resized"])
+    assert view > before["view"]
+    assert step > changed_at
 
 
 def as_parameter(case):
