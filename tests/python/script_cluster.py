@@ -37,14 +37,19 @@ def steps_by_process(out):
             for path in out.glob("read-*")}
 
 
+def collective_of(step):
+    """Identifies a step across workers. Their schedulers may be a step apart just after a loss."""
+    return step["epoch"], step["size"], step["step"]
+
+
 def unread(out, samples, epochs):
     """An abandoned all-reduce counts only if another worker completed it, with this worker's gradient in the mean."""
     processes = steps_by_process(out).values()
-    completed = {step["scheduled"] for steps in processes for step, after in itertools.pairwise(steps)
+    completed = {collective_of(step) for steps in processes for step, after in itertools.pairwise(steps)
                  if "abandoned" not in step and "abandoned" not in after}
     read = collections.Counter()
     for step in itertools.chain(*processes):
-        if "abandoned" not in step or step["scheduled"] not in completed:
+        if "abandoned" not in step or collective_of(step) not in completed:
             read.update({(step["epoch"], i): -1 if "abandoned" in step else 1 for i in step["ids"]})
     return [(epoch, i) for epoch in range(epochs) for i in range(samples) if read[epoch, i] < 1]
 

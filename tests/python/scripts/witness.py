@@ -68,7 +68,7 @@ else:
                     raise ZeroDivisionError("the script's own fault")
                 # After a loss, the loop's epoch may be a later one than the batch's.
                 step = {"epoch": loader._shard.epoch, "ids": ids.tolist(), "scheduled": scheduler.last_epoch}
-                step.update(rank=job.rank, step=job.step)
+                step.update(rank=job.rank, step=job.step, size=job.size)
                 print(json.dumps(step), file=record)  # first: a worker may be killed when its gradient has counted
                 job.log(loss=train(model, inputs, labels))
                 if model[0].weight.grad is None:
