@@ -14,6 +14,8 @@ project(small CXX)
 include({ROOT}/cmake/GgOptions.cmake)
 add_library(small a.cc)
 target_link_libraries(small PRIVATE gg_compile_settings)
+target_precompile_headers(small PRIVATE <cstdio>)
+set_source_files_properties(a.cc PROPERTIES COMPILE_OPTIONS -fpch-preprocess)
 """
 
 
@@ -33,11 +35,11 @@ class SharedObjects(unittest.TestCase):
         self.call("cmake", "-G", "Ninja", "-B", "build", f"-DGG_WERROR={werror}")
         return self.call("cmake", "--build", "build", status=status)
 
-    def test_a_source_is_compiled_once(self):
+    def test_a_source_and_its_precompiled_header_are_compiled_once(self):
         (self.root / "a.cc").write_text("void Nothing() {}\n")
         self.build("OFF")
         self.assertIn("a.cc.o", self.build("ON"))
-        self.assertIn("\ncache_miss\t1\n", self.call("ccache", "--print-stats"))
+        self.assertIn("\ncache_miss\t2\n", self.call("ccache", "--print-stats"))
 
     def test_a_cached_warning_is_an_error_until_it_is_fixed(self):
         (self.root / "a.cc").write_text("void Nothing() { int unused; }\n")
