@@ -174,9 +174,10 @@ def check_continuing_gossip_job(row):
     before = row.team.status("job")
     row.stop()
     row.await_status("a new view", lambda status: status["view"] > before["view"])
-    changed_at = row.team.status("job")["progress"]["step"]
-    assert changed_at >= before["progress"]["step"]
-    row.await_status("steps", lambda status: status["progress"]["step"] > changed_at + 2 * SAVE_STEPS)
+    changed_at = before["progress"]["step"]
+    assert row.team.status("job")["progress"]["step"] >= changed_at
+    # One worker counts twice as many steps for the same samples.
+    row.await_status("steps", lambda status: status["progress"]["step"] > 2 * changed_at + 3 * SAVE_STEPS)
     assert row.team.status("job")["restarts"] == 0
     row.cause = "pause"
     row.stop()
