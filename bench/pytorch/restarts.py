@@ -22,6 +22,7 @@ sys.path.append(str(ROOT / "tests/python"))
 faults = importlib.import_module("trainer_faults")
 records = importlib.import_module("trainer_records")
 fork_start = importlib.import_module("fork_start")
+ports = importlib.import_module("harness.ports")
 processes = importlib.import_module("harness.processes")
 
 KINDS = ["notice", "kill"]
@@ -41,7 +42,7 @@ class Torchrun:
         self._options = options
         python, *program = self.records.command(**options, resume="last")
         launcher = [python, "-m", "torch.distributed.run", "--nnodes", faults.MACHINES, "--master-addr", "127.0.0.1"]
-        launcher += ["--master-port", records.free_port(), "--shutdown-timeout", faults.GRACE_SECONDS]
+        launcher += ["--master-port", ports.reserve_port(), "--shutdown-timeout", faults.GRACE_SECONDS]
         directory = self.records.directory
         self._agents = [
             processes.start([*launcher, "--node-rank", rank, *program], directory / "log", cwd=directory)

@@ -2,27 +2,20 @@
 """ggctl against daemons started by hand: a coordinator that freezes, dies and comes back."""
 import json
 import signal
-import socket
 import subprocess
 import time
 import unittest
 
 from gg_cluster import BIN, PATIENCE, ClusterTest, CTest
 from gg_daemons import wait_for
-
-
-def free_port():
-    """A port that was free a moment ago: a coordinator that comes back needs the one it had."""
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
+from harness.ports import reserve_port
 
 
 @CTest(timeout=400)
 class ByHand(ClusterTest):
     def setUp(self):
         super().setUp()
-        self.server = f"127.0.0.1:{free_port()}"
+        self.server = f"127.0.0.1:{reserve_port()}"
         self.daemons = []
         self.addCleanup(self.stop_daemons)
 

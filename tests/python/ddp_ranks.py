@@ -7,7 +7,7 @@ import socket
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
-from trainer_records import free_port
+from script_cluster import reserve_port
 
 from gossipgrad._protocol.link import SocketLink
 
@@ -25,7 +25,7 @@ def _serve(connection, hello):
 
 def run_ranks(command, directories, processes=1, code=0, hello=None, host="127.0.0.1", **variables):
     """Runs a machine in each directory, as a job if there is a `hello`. Returns the requests of each machine."""
-    port = free_port()
+    port = reserve_port()
     size = len(directories) * processes
     common = {"GOSSIPGRAD_DDP": "auto", "GLOO_SOCKET_IFNAME": "lo", "MASTER_ADDR": "127.0.0.1", "MASTER_PORT": port}
     common |= {"WORLD_SIZE": size, "ROLE_WORLD_SIZE": size, "LOCAL_WORLD_SIZE": processes, "TORCHELASTIC_RUN_ID": "j"}

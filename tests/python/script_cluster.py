@@ -15,8 +15,21 @@ from gg_cluster import BIN, Run, processes_with  # noqa: E402
 from gg_daemons import Daemons, Page, wait_for  # noqa: E402
 from gg_machines import Machines, Network, why_not  # noqa: E402
 from gg_team import Team  # noqa: E402
+from harness.ports import reserve_port  # noqa: E402
 
-__all__ = ["BIN", "ROOT", "Machines", "Network", "Page", "Run", "Team", "processes_with", "wait_for", "why_not"]
+__all__ = [
+    "BIN",
+    "ROOT",
+    "Machines",
+    "Network",
+    "Page",
+    "Run",
+    "Team",
+    "processes_with",
+    "reserve_port",
+    "wait_for",
+    "why_not",
+]
 
 
 def witness(out, *arguments):

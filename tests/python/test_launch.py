@@ -17,7 +17,7 @@ from unittest import mock
 
 import pytest
 import torch
-from script_cluster import Network, why_not
+from script_cluster import Network, reserve_port, why_not
 
 from gossipgrad import LaunchError, select_device
 from gossipgrad._launch import attach, programs
@@ -79,11 +79,6 @@ def wait_for(condition, what):
     return result
 
 
-def free_port():
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        return str(server.getsockname()[1])
-
-
 class Machine:
     """A directory with the script, and the processes started there, which a mark in their environment identifies."""
 
@@ -108,7 +103,8 @@ class Machine:
         return self.start(*TORCHRUN, *rendezvous, *options, "train.py", *words, **variables)
 
     def srun(self, tasks, *words, started=None, **variables):
-        variables = {"MASTER_ADDR": "127.0.0.1", "MASTER_PORT": free_port(), "SLURM_STEP_NUM_NODES": "1", **variables}
+        port = str(reserve_port())
+        variables = {"MASTER_ADDR": "127.0.0.1", "MASTER_PORT": port, "SLURM_STEP_NUM_NODES": "1", **variables}
         variables["SLURM_STEP_NUM_TASKS"] = str(tasks)
         return [
             self.start(sys.executable, "train.py", *words, SLURM_PROCID=str(i), SLURM_LOCALID=str(i), **variables)
@@ -298,7 +294,7 @@ def test_a_group_without_a_coordinator_is_told_that_it_has_no_partner(monkeypatc
 
 def test_two_nodes_train_with_certificates(machine):
     machine.make_certs()
-    static = ["--nnodes=2", "--master-addr=127.0.0.1", f"--master-port={free_port()}"]
+    static = ["--nnodes=2", "--master-addr=127.0.0.1", f"--master-port={reserve_port()}"]
     nodes = [
         machine.start(*TORCHRUN, *static, f"--node-rank={i}", "train.py", GOSSIPGRAD_CERTS="certs") for i in (0, 1)
     ]
@@ -348,7 +344,7 @@ def test_a_named_coordinator_on_another_machine_needs_certificates(monkeypatch):
 @pytest.mark.long
 @pytest.mark.parametrize("setting", ["GOSSIPGRAD_CERTS", "GOSSIPGRAD_INSECURE_NETWORK"])
 def test_a_setting_that_one_machine_lacks_stops_all_ranks(setting, machine):
-    common = {"SLURM_STEP_NUM_NODES": "2", "MASTER_PORT": free_port()}
+    common = {"SLURM_STEP_NUM_NODES": "2", "MASTER_PORT": str(reserve_port())}
     tasks = machine.srun(2, started=[1], **common) + machine.srun(2, started=[0], **common, **{setting: "1"})
     for task in tasks:
         assert re.search(f"rank 0 has {setting}.*, but rank 1 has neither", machine.ends(task, well=False))

@@ -7,9 +7,9 @@ import sys
 
 import pytest
 from ddp_ranks import run_ranks
-from script_cluster import wait_for
+from script_cluster import reserve_port, wait_for
 from trainer_faults import MACHINES, SAVE_STEPS, Fault, Job, draw_faults, options_for, suffer
-from trainer_records import Records, free_port
+from trainer_records import Records
 
 
 @pytest.mark.long
@@ -62,7 +62,7 @@ def test_a_notice_costs_no_step_behind_a_launcher_and_with_compression(tmp_path,
 def test_ggrun_saves_on_sigterm_and_resumes(tmp_path):
     records = Records(tmp_path)
     (tmp_path / "slow").write_text("0.2")
-    command = ["ggrun", "--nproc-per-node=2", f"--master-port={free_port()}", *records.command()[1:]]
+    command = ["ggrun", "--nproc-per-node=2", f"--master-port={reserve_port()}", *records.command()[1:]]
     environment = os.environ | {"GOSSIPGRAD_RESUME": "1", "GOSSIPGRAD_DDP": "compress", "GLOO_SOCKET_IFNAME": "lo"}
     with subprocess.Popen(command, cwd=tmp_path, env=environment) as first:
         try:

@@ -2,16 +2,10 @@
 """Starts scripts/usual_trainer.py, and reads what it has recorded."""
 
 import json
-import socket
 import sys
 from pathlib import Path
 
 SCRIPTS = Path(__file__).with_name("scripts")
-
-
-def free_port():
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        return server.getsockname()[1]
 
 
 class Records:

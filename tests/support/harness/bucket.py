@@ -1,10 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs SeaweedFS, a real S3 server that checks signatures, as a process of a cluster."""
 
-import contextlib
 import functools
 import json
-import socket
 import subprocess
 import time
 import unittest
@@ -12,6 +10,7 @@ from pathlib import Path
 from typing import Self
 
 from .cluster import Broken, Cluster
+from .ports import reserve_port
 
 ROOT = Path(__file__).resolve().parents[3]
 KEY_ID = "TESTKEYID0123456"
@@ -31,11 +30,6 @@ def tools() -> Path:
     return Path(done.stdout.strip())
 
 
-def free_ports(count: int) -> list[int]:
-    with contextlib.ExitStack() as stack:
-        return [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(count)]
-
-
 class Bucket:
     """One bucket, on the cluster's host "bucket". Its data outlasts a kill of the server."""
 
@@ -45,7 +39,7 @@ class Bucket:
         self.directory.mkdir()
         self._host = host
         names = [f"{part}.port{kind}" for part in ("master", "volume", "filer", "s3") for kind in ("", ".grpc")]
-        self._ports = dict(zip(names, free_ports(len(names)), strict=True))
+        self._ports = {name: reserve_port() for name in names}
         self.endpoint = f"http://{host}:{self._ports['s3.port']}"
         self.variables = {
             "AWS_ACCESS_KEY_ID": KEY_ID,
