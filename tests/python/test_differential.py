@@ -78,7 +78,7 @@ def test_sign_mean_learns_every_workers_lessons(tmp_path, ddp_directory, ddp):
 
 
 def test_the_ddp_side_under_ggrun_and_its_checkpoint_under_ddp(tmp_path, ddp, capfd):
-    launch("gossipgrad.run", tmp_path, GOSSIPGRAD_DDP="compress")
+    launch("gossipgrad.run", tmp_path, GOSSIPGRAD_DDP="compress", GOSSIPGRAD_BITS="8")
     said = capfd.readouterr().err
     assert "compressing" in said and "returning" not in said
     first, *others = (torch.load(tmp_path / f"final-{rank}.pt") for rank in range(WORKERS))

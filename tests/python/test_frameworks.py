@@ -69,7 +69,8 @@ def run_plain(out, framework, launcher, **variables):
 @pytest.mark.parametrize("framework", FRAMEWORKS)
 def test_the_ddp_side_runs_unchanged_under_compression(tmp_path, framework, capfd):
     run_plain(tmp_path / "ddp", framework, "torch.distributed.run")
-    run_plain(tmp_path, framework, "gossipgrad.run", GOSSIPGRAD_DDP="compress")
+    # Left to itself, a busy machine would take fewer bits, with a larger error.
+    run_plain(tmp_path, framework, "gossipgrad.run", GOSSIPGRAD_DDP="compress", GOSSIPGRAD_BITS="8")
     assert_like(tmp_path, tmp_path / "ddp", ["lessons"], error=0.2)
     said = capfd.readouterr().err
     assert "compressing" in said and "returning" not in said
