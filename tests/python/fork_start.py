@@ -8,11 +8,18 @@ import sys
 from pathlib import Path
 
 
+class ForkServer(subprocess.Popen):
+    def __exit__(self, *error):
+        # A process that the test has forked, such as a DataLoader's, keeps the standard input open.
+        self.kill()
+        super().__exit__(*error)
+
+
 def start_fork_server(address, **variables):
-    """Returns the process, which ends when its standard input is closed. Clients may connect at once."""
+    """Returns the process, which ends with its `with` block, or with this one. Clients may connect at once."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as listener:
         listener.bind(address)
         listener.listen()
         command = [sys.executable, "-u", Path(__file__).with_name("fork_server.py"), str(listener.fileno())]
         environment = dict(os.environ, TEST_TOKEN="-" * 64, **variables)
-        return subprocess.Popen(command, stdin=subprocess.PIPE, pass_fds=[listener.fileno()], env=environment)
+        return ForkServer(command, stdin=subprocess.PIPE, pass_fds=[listener.fileno()], env=environment)
