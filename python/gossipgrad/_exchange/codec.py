@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Encodes fragments of the weights, and adds the messages of others, on the weights' device.
+"""Encodes fragments of the weights and their momentum, and adds the messages of others, on their device.
 
 Nothing here waits for the device, unless FSDP offloads the weights. docs/formats/script-protocol.md#slots has the
 format. The unit of work is a chunk: as many blocks of one type as the scratch holds, of any number of tensors. Under
@@ -9,7 +9,7 @@ FSDP a process works on the blocks of its own shards.
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from itertools import accumulate
 from typing import Any, NamedTuple
 
@@ -20,7 +20,8 @@ from torch import Tensor
 from .._base import staging
 from .._base.dtensor import first_value, is_sharded, local, shard_size
 from .._base.seeds import derive
-from .._replica.mirror import needs_twin
+from .._optim.momentum import Momentum
+from .._replica.mirror import Followers, needs_twin
 from .._replica.replica import Replica
 from .flat_weights import NOISE, Entry, FlatWeights, Rounding
 
@@ -51,6 +52,27 @@ def describe(replica: Replica) -> str:
     return " ".join([_FORMAT, *(str(weight.dtype) for weight in weights)])
 
 
+def describe_momentum(replica: Replica, momentum: Momentum) -> tuple[str, str]:
+    """Returns a text that is equal for scripts whose messages with momentum are alike, or why there are none.
+
+    One of the two is empty. All processes of a group must call it.
+    """
+    weights = replica.model.weights
+    text = " ".join([_FORMAT, *(f"{weight.dtype}:{name in momentum.names:d}" for name, weight in weights.items())])
+    if len(set(replica.model.group.gather(text))) > 1:
+        return "", "the processes of a worker keep the momentum of different parameters"
+    if not fits_bus(weights.values()):
+        return "", "the parameters are not dense, or not all on the CPU or on one CUDA device"
+    return ("", momentum.obstacle) if momentum.obstacle else (text, "")
+
+
+def _momentum_types(weights: Mapping[str, Tensor], names: Collection[str], encoding: str) -> dict[str, torch.dtype]:
+    """Momentum lies around zero, so no tensor is spared the encoding."""
+    narrow = _TYPES.get(encoding, torch.float32)
+    types = {name: weights[name].dtype for name in names}
+    return {name: narrow if narrow.itemsize < dtype.itemsize else dtype for name, dtype in types.items()}
+
+
 def _wire_types(weights: Mapping[str, Tensor], encoding: str) -> dict[str, torch.dtype]:
     """Scales, biases and small tables keep their type: they cost little, and often lie far from zero."""
     names = sorted(weights, key=lambda name: weights[name].numel())
@@ -68,11 +90,12 @@ def _blocks(values: int) -> int:
 
 
 class _Section(NamedTuple):
-    """All blocks of one type in a message."""
+    """All blocks of one type in a message, either of the weights or of their momentum."""
 
     dtype: torch.dtype
     at: int  # bytes
     blocks: int
+    is_momentum: bool
 
     @property
     def exponents_at(self) -> int:
@@ -132,7 +155,15 @@ def _pack(runs: list[_Run], capacity: int) -> Iterator[list[_Run]]:
 class _Chunk:
     """Blocks of one section, which lie side by side in the scratch."""
 
-    def __init__(self, replica: Replica, section: _Section, holders: int, runs: list[_Run], rounding: Rounding) -> None:
+    def __init__(
+        self,
+        replica: Replica,
+        momentum: Momentum | None,
+        section: _Section,
+        holders: int,
+        runs: list[_Run],
+        rounding: Rounding,
+    ) -> None:
         self.section, self.holders, self._device = section, holders, rounding.scratch.device
         entries, jumps, count, previous = [], {}, 0, 0
         for span, blocks in runs:
@@ -144,7 +175,9 @@ class _Chunk:
             count, previous = count + len(blocks), span.base + blocks[-1]
         self.size, self.position = count * _BLOCK, jumps[0] * _BLOCK  # in values; the latter in the section
         self._jumps = torch.tensor([*zip(*jumps.items())], device=self._device) if len(jumps) > 1 else None
+        self._momentum = momentum if section.is_momentum else None
         self.weights = FlatWeights(replica.model.weights, entries, rounding)
+        self._names = [entry.name for entry in self.weights.held]
         self._has_gaps = sum(entry.length for entry in self.weights.held) < self.size
         self._foreign = None  # the values of split blocks that this process does not hold
         if holders == _SPLIT:
@@ -161,8 +194,17 @@ class _Chunk:
         return steps.index_copy_(0, self._jumps[0], self._jumps[1]).cumsum_(0)
 
     def read(self, out: Tensor, masters: Mapping[str, Tensor]) -> Tensor:
-        self.weights.read(out.zero_() if self._has_gaps else out, masters)
+        if self._momentum:  # A weight may have none yet.
+            self.weights.read_state(out.zero_(), self._momentum.tensors(self._names))
+        else:
+            self.weights.read(out.zero_() if self._has_gaps else out, masters)
         return out
+
+    def add(self, change: Tensor, followers: Followers, shift: int, factor: float = 1) -> None:
+        if not self._momentum:
+            self.weights.add(change, followers, shift + self.position, factor)
+        elif self._momentum.may_change:
+            self.weights.add_to_state(change, self._momentum.tensors(self._names), shift + self.position, factor)
 
     def decode(self, message: Tensor, rows: slice | Tensor, out: Tensor) -> Tensor:
         blocks = out.view(-1, _BLOCK).copy_(_get(self.section.values(message), rows))
@@ -192,16 +234,23 @@ def _keep_zeros(change: Tensor, present: Tensor, sent: Tensor) -> None:
         change.mul_(torch.maximum(present.ne_(0), sent.eq_(0), out=sent))  # boolean masks are slow there
 
 
-def _lay_out(replica: Replica, types: Mapping[str, torch.dtype], begin: int, end: int) -> dict[_Section, list[_Span]]:
-    """Depends on neither the device nor the group."""
-    spans: dict[torch.dtype, list[_Span]] = {}
-    for name, first, last in replica.spans(begin, end):
-        before = spans.setdefault(types[name], [])
-        taken = before[-1].base + _blocks(before[-1].last) if before else 0
-        before.append(_Span(name, first, last, taken - first // _BLOCK))
+def _lay_out(
+    replica: Replica, types: Mapping[bool, Mapping[str, torch.dtype]], begin: int, end: int
+) -> dict[_Section, list[_Span]]:
+    """`types` has those of the weights under False, and of the momentum under True, as far as the message holds them.
+
+    The result depends on neither the device nor the group.
+    """
+    spans: dict[tuple[torch.dtype, bool], list[_Span]] = {}
+    for is_momentum, by_name in types.items():
+        for name, first, last in replica.spans(begin, end):
+            if name in by_name:
+                before = spans.setdefault((by_name[name], is_momentum), [])
+                taken = before[-1].base + _blocks(before[-1].last) if before else 0
+                before.append(_Span(name, first, last, taken - first // _BLOCK))
     sections, at = {}, _HEADER
-    for dtype, members in spans.items():
-        section = _Section(dtype, at, members[-1].base + _blocks(members[-1].last))
+    for (dtype, is_momentum), members in spans.items():
+        section = _Section(dtype, at, members[-1].base + _blocks(members[-1].last), is_momentum)
         sections[section], at = members, section.end
     return sections
 
@@ -215,14 +264,28 @@ class Codec:
     sizes: of each fragment's message, in bytes.
     """
 
-    def __init__(self, replica: Replica, fragments: list[list[int]], encoding: str, seed: int, rank: int) -> None:
+    def __init__(
+        self,
+        replica: Replica,
+        fragments: list[list[int]],
+        encoding: str,
+        seed: int,
+        rank: int,
+        contents: Sequence[str] = (),
+        momentum: Momentum | None = None,
+    ) -> None:
+        """`contents` has "weights", "momentum" or "both" for each fragment. Without it, all hold weights."""
         self._replica, self._seed, weights = replica, seed, replica.model.weights
         first = next(iter(weights.values()))
         sharded: Any = next(filter(is_sharded, weights.values()), None)
         self._group = None if sharded is None else sharded.device_mesh.get_group()
         self._group_device_type = first.device.type if sharded is None else sharded.device_mesh.device_type
-        types = _wire_types(weights, encoding)
-        layouts = [_lay_out(replica, types, *fragment) for fragment in fragments]
+        self._momentum = momentum
+        of_weights = {False: _wire_types(weights, encoding)}
+        of_momentum = {True: _momentum_types(weights, momentum.names if momentum else (), encoding)}
+        types = {"weights": of_weights, "momentum": of_momentum, "both": {**of_weights, **of_momentum}}
+        contents = contents or ["weights"] * len(fragments)
+        layouts = [_lay_out(replica, types[content], *fragment) for fragment, content in zip(fragments, contents)]
         self.sizes = [max((section.end for section in layout), default=_HEADER) for layout in layouts]
         size = min(staging.piece_size(first), _BLOCK * max(section.blocks for each in layouts for section in each))
         self._rounding = Rounding(size, first.device, derive(seed))
@@ -231,7 +294,7 @@ class Codec:
         self._chunks = [list(self._cut(layout, size // _BLOCK)) for layout in layouts]
         self._random = random.Random(derive(seed, rank))
         self._mixes = [0] * len(fragments)
-        self._distance: Tensor | None = None  # this process's share of the square, in the last inspected mix
+        self._distances: dict[int, Tensor] = {}  # this process's share of the square, in a fragment's inspected mix
 
     def encode(self, fragment: int, draw: int, message: Tensor) -> None:
         shift, norms = derive(self._seed, draw), []
@@ -242,21 +305,20 @@ class Codec:
             else:
                 norms += self._norm(chunk, chunk.read(a, {}))
                 self._write(chunk, rows, a, b, shift, message)
-        self._complete(fragment, message, self._square(norms), self._distance)
-        self._distance = None
+        self._complete(fragment, message, self._square(norms), self._distances.get(fragment))
 
-    def mix(self, fragment: int, theirs: Tensor, own: Tensor) -> None:
+    def mix(self, fragment: int, theirs: Tensor, own: Tensor, share: float = 0.5) -> None:
         inspects, followers, shift, norms = self._inspects(fragment), self._replica.followers(), self._draw(), []
         for chunk, rows, a, b in self._walk(fragment):
             chunk.decode(theirs, rows, a).sub_(chunk.decode(own, rows, b))
-            if inspects:
+            if inspects and not chunk.section.is_momentum:
                 norms += self._norm(chunk, a)
                 # A weight that the script prunes after each step would pass its last difference to and fro for ever.
                 if self._replica.model.overrides.keep_zeros:
                     _keep_zeros(a, chunk.read(self._scratch[1][: chunk.size], followers[0]), b)
-            chunk.weights.add(a, followers, shift + chunk.position, 0.5)
+            chunk.add(a, followers, shift, share)
         if inspects:
-            self._distance = self._square(norms) + (0 if self._distance is None else self._distance)
+            self._distances[fragment] = self._square(norms)
 
     def pull(self, fragment: int, theirs: Tensor, share: float, difference: Tensor) -> None:
         followers, dither, shift, norms = self._replica.followers(), self._draw(), self._draw(), []
@@ -264,22 +326,22 @@ class Codec:
         for chunk, rows, a, b in self._walk(fragment):
             norms += self._norm(chunk, chunk.decode(theirs, rows, a).sub_(chunk.read(b, {})).mul_(share))
             self._write(chunk, rows, a, b, dither, difference)
-            chunk.weights.add(chunk.decode(difference, rows, a), followers, shift + chunk.position)
+            chunk.add(chunk.decode(difference, rows, a), followers, shift)
         square = self._square(norms)
         self._complete(fragment, difference, square, None)
         if self._inspects(fragment):
-            self._distance = square / share**2
+            self._distances[fragment] = square / share**2
 
     def subtract(self, fragment: int, difference: Tensor) -> None:
         followers, shift = self._replica.followers(), self._draw()
         for chunk, rows, a, _ in self._walk(fragment):
-            chunk.weights.add(chunk.decode(difference, rows, a), followers, shift + chunk.position, -1)
+            chunk.add(chunk.decode(difference, rows, a), followers, shift, -1)
 
     def replace(self, fragment: int, theirs: Tensor) -> None:
         followers, shift = self._replica.followers(), self._draw()
         for chunk, rows, a, b in self._walk(fragment):
             chunk.decode(theirs, rows, a).sub_(chunk.read(b, followers[0]))
-            chunk.weights.add(a, followers, shift + chunk.position)
+            chunk.add(a, followers, shift)
 
     def _cut(self, layout: dict[_Section, list[_Span]], capacity: int) -> Iterator[_Chunk]:
         for section, spans in layout.items():
@@ -289,7 +351,7 @@ class Codec:
                     runs[holders].append((span, blocks))
             for holders, each in runs.items():
                 for packed in _pack(each, capacity):
-                    yield _Chunk(self._replica, section, holders, packed, self._rounding)
+                    yield _Chunk(self._replica, self._momentum, section, holders, packed, self._rounding)
 
     def _draw(self) -> int:
         return self._random.randrange(NOISE)
@@ -304,9 +366,12 @@ class Codec:
             yield chunk, chunk.rows(), self._scratch[0][: chunk.size], self._rounding.scratch[: chunk.size]
 
     def _norm(self, chunk: _Chunk, values: Tensor) -> list[Tensor]:
-        """Nothing where another process counts the same values."""
+        """Nothing where another process counts the same values. Momentum counts only if it is not finite."""
         is_counted = self._group is None or chunk.holders != _REPLICATED or self._group.rank() == 0
-        return [torch.linalg.vector_norm(values).float()] if is_counted else []
+        if not is_counted:
+            return []
+        norm = torch.linalg.vector_norm(values).float()
+        return [norm.mul_(0) if chunk.section.is_momentum else norm]
 
     def _square(self, norms: list[Tensor]) -> Tensor:
         return torch.stack(norms).square_().sum() if norms else self._dither.new_zeros(())

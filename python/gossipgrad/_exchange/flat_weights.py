@@ -89,6 +89,17 @@ class FlatWeights:
             torch._foreach_copy_(_places(out, parts), views)
 
     @torch.no_grad()
+    def read_state(self, out: Tensor, state: Mapping[str, Tensor]) -> None:
+        """Copies each weight's tensor in `state` to `out`. Leaves the gaps alone, and the weights that have none."""
+        for parts, views in _batches(self._state_views(state)):
+            torch._foreach_copy_(_places(out, parts), views)
+
+    @torch.no_grad()
+    def add_to_state(self, change: Tensor, state: Mapping[str, Tensor], shift: int, factor: float) -> None:
+        """Does what add() does, to each weight's tensor in `state` instead."""
+        self._add_to_views(change, self._state_views(state), shift, factor)
+
+    @torch.no_grad()
     def add(self, change: Tensor, followers: Followers, shift: int, factor: float = 1) -> None:
         """Adds `factor` times the float32 `change` to the weights, masters and iterates. Ignores its gaps.
 
@@ -102,7 +113,14 @@ class FlatWeights:
                 if index == len(layers):  # a weight's iterates need the same place in the scratch, one after another
                     layers.append([])
                 layers[index].append((part, self._view(part, iterate)))
-        for parts, targets in (batch for layer in layers for batch in _batches(layer)):
+        for layer in layers:
+            self._add_to_views(change, layer, shift, factor)
+        for parts, sources in _batches(pair for pair in layers[0] if pair[0].name in masters):
+            for finer, weights in _batches(zip(sources, map(self._view, parts))):
+                torch._foreach_copy_(weights, finer)
+
+    def _add_to_views(self, change: Tensor, views: list[tuple[Entry, Tensor]], shift: int, factor: float) -> None:
+        for parts, targets in _batches(views):
             if targets[0].element_size() > 2:
                 changes = _places(change[: self._end].to(targets[0].device), parts)
                 torch._foreach_add_(targets, changes, alpha=factor)
@@ -112,14 +130,15 @@ class FlatWeights:
             torch._foreach_copy_(places, targets)
             self._rounding.round_(total.add_(change[: self._end], alpha=factor), targets[0].dtype, shift)
             torch._foreach_copy_(targets, places)
-        for parts, sources in _batches(pair for pair in layers[0] if pair[0].name in masters):
-            for finer, weights in _batches(zip(sources, map(self._view, parts))):
-                torch._foreach_copy_(weights, finer)
+
+    def _state_views(self, state: Mapping[str, Tensor]) -> list[tuple[Entry, Tensor]]:
+        return [(part, self._view(part, shard(state[part.name]))) for part in self._parts if part.name in state]
 
     def _view(self, part: Entry, follower: Tensor | None = None) -> Tensor:
         weight = shard(self._weights[part.name])
         tensor: Tensor = weight if follower is None else staging.lay_out_like(weight, follower)
-        return tensor.as_strided((part.length,), (1,), tensor.storage_offset() + part.first)
+        # A write through `data` does not invalidate a backward pass that has saved the weight.
+        return tensor.data.as_strided((part.length,), (1,), tensor.storage_offset() + part.first)
 
 
 def _batches(pairs: Iterable[tuple[Any, Tensor]]) -> Iterable[tuple[list[Any], list[Tensor]]]:

@@ -13,6 +13,7 @@ import queue
 import socket
 import struct
 import threading
+from dataclasses import dataclass
 from typing import Any
 
 import torch
@@ -25,23 +26,41 @@ from .codec import Codec
 _ARRIVAL = struct.Struct("<3Q")  # its number, slot and bytes
 _THREAD_SECONDS = 60
 _POLL_SECONDS = 0.0002
+_UNANNOUNCED = -1  # stands for the arrival of a message that came without a notice
+
+
+@dataclass
+class _Lane:
+    """The two messages of an exchange, on the device. On the CPU they are the slots themselves."""
+
+    own: torch.Tensor
+    theirs: torch.Tensor
+    # These events follow the last download of `own`, and the last upload and use of `theirs`.
+    downloaded: Any
+    uploaded: Any
+    consumed: Any
+    encoded: int | None = None  # the fragment in `own`
+    loaded: int = 0  # the arrival in `theirs`, until it is used
 
 
 class Slots:
+    """Has a lane for each fragment if their messages are under way at once, and else one for all."""
+
     def __init__(self, codec: Codec, bus: Bus, descriptor: int, attach: Message, leads: bool) -> None:
         """Borrows the `descriptor` of the socket for notices. Only the process that `leads` a group fills slots."""
         self._codec, self._bus, self._leads, self._awaited = codec, bus, leads, attach["awaited"] and leads
         self._notices = socket.socket(fileno=os.dup(descriptor))
         self._notices.settimeout(None)
         self._slots: dict[int, torch.Tensor] = {}
-        # The two messages on the device. On the CPU they are the slots themselves.
-        size = max(codec.sizes) if bus.is_cuda or not leads else 0
-        self._own, self._theirs = (torch.zeros(size, dtype=torch.uint8, device=bus.device) for _ in range(2))
-        self._encoded: int | None = None  # the fragment in _own
-        self._downloaded = self._uploaded = self._consumed = bus.mark()
-        self._changed = threading.Condition()  # guards _slots, _uploaded and the next two
+        self._at_once = attach.get("at_once", False)
+        self._lanes: list[_Lane] = []
+        for size in codec.sizes if self._at_once else [max(codec.sizes)]:
+            room = size if bus.is_cuda or not leads else 0
+            own, theirs = (torch.zeros(room, dtype=torch.uint8, device=bus.device) for _ in range(2))
+            self._lanes.append(_Lane(own, theirs, *[bus.mark()] * 3))
+        self._changed = threading.Condition()  # guards _slots, the next three, and what the lanes say of `theirs`
+        self._lane_of_slot: dict[int, _Lane] = {}
         self._heard = self._taken = attach["arrivals"]
-        self._loaded = 0  # the arrival in _theirs
         self._downloads: queue.SimpleQueue[tuple[Any, torch.Tensor] | None] = queue.SimpleQueue()
         targets = (self._report_downloads, self._upload_arrivals) if bus.is_cuda and leads else ()
         self._threads = [threading.Thread(target=target, name="gossipgrad", daemon=True) for target in targets]
@@ -59,29 +78,34 @@ class Slots:
 
     def end_step(self) -> None:
         """Waits while the partner's message is missing and the device is busy: the worker must not blame the link."""
-        if not self._awaited or self._encoded is None:
+        if not self._awaited:
             return
         end = self._bus.mark()
+        if self._at_once:  # Nothing can leave before the update has ended.
+            end.synchronize()
         with self._changed:
-            while self._heard == self._taken and not end.query():
+            while self._lanes[0].encoded is not None and self._heard == self._taken and not end.query():
                 self._changed.wait(_POLL_SECONDS)
 
     def serve(self, keys: Message, descriptor: int) -> None:
         action, fragment = keys["action"], keys["fragment"]
+        lane = self._lanes[fragment if self._at_once else 0]
         slot = self._map(keys, descriptor)[: self._codec.sizes[fragment]]
         if action in ("encode", "pull"):
-            self._fill(slot, keys)
+            self._fill(lane, slot, keys)
         else:
-            self._take(slot, keys["arrival"] if self._leads else 0)
+            self._take(lane, slot, keys)
             if action == "subtract":
-                self._codec.subtract(fragment, self._theirs)
+                self._codec.subtract(fragment, lane.theirs)
             elif action == "replace":
-                self._codec.replace(fragment, self._theirs)
-            elif action == "mix" and self._encoded == fragment:  # else it was sent before the script's restart
-                self._codec.mix(fragment, self._theirs, self._own)
-                self._encoded = None
+                self._codec.replace(fragment, lane.theirs)
+            elif action == "mix" and lane.encoded == fragment:  # else it was sent before the script's restart
+                self._codec.mix(fragment, lane.theirs, lane.own, keys.get("share", 0.5))
+                lane.encoded = None
         if action != "encode":
-            self._consumed = self._bus.mark()
+            with self._changed:
+                lane.consumed = self._bus.mark()
+                lane.loaded = 0
 
     def _map(self, keys: Message, descriptor: int) -> torch.Tensor:
         with self._changed:
@@ -93,22 +117,23 @@ class Slots:
 
     def _keep_only(self, live: list[int]) -> None:
         for number in self._slots.keys() - live:
+            self._lane_of_slot.pop(number, None)
             self._bus.unpin(self._slots.pop(number))
 
-    def _fill(self, slot: torch.Tensor, keys: Message) -> None:
+    def _fill(self, lane: _Lane, slot: torch.Tensor, keys: Message) -> None:
         if not self._bus.is_cuda and self._leads:
-            self._own = slot
-        self._bus.wait(self._downloaded)
+            lane.own = slot
+        self._bus.wait(lane.downloaded)
         if keys["action"] == "encode":
-            self._codec.encode(keys["fragment"], keys["draw"], self._own)
-            self._encoded = keys["fragment"]
+            self._codec.encode(keys["fragment"], keys["draw"], lane.own)
+            lane.encoded = keys["fragment"]
         else:
-            self._codec.pull(keys["fragment"], self._theirs, keys["share"], self._own)
+            self._codec.pull(keys["fragment"], lane.theirs, keys["share"], lane.own)
         if not self._leads:
             return
         if self._bus.is_cuda:
-            self._downloaded = self._bus.download([(self._own[: len(slot)], slot)])
-            self._downloads.put((self._downloaded, slot))
+            lane.downloaded = self._bus.download([(lane.own[: len(slot)], slot)])
+            self._downloads.put((lane.downloaded, slot))
         else:
             self._offer(slot)
 
@@ -127,23 +152,26 @@ class Slots:
             while notice := self._notices.recv(_ARRIVAL.size):
                 arrival, number, size = _ARRIVAL.unpack(notice)
                 with self._changed:
-                    if number in self._slots:
-                        self._upload(self._slots[number][:size], arrival)
+                    lane = self._lane_of_slot.get(number)
+                    if lane and not lane.loaded:
+                        self._upload(lane, self._slots[number][:size], arrival)
                     self._heard = arrival
                     self._changed.notify_all()
 
-    def _upload(self, slot: torch.Tensor, arrival: int) -> None:
-        self._uploaded = self._bus.upload([(self._theirs[: len(slot)], slot)], after=self._consumed)
-        self._loaded = arrival
+    def _upload(self, lane: _Lane, slot: torch.Tensor, arrival: int) -> None:
+        lane.uploaded = self._bus.upload([(lane.theirs[: len(slot)], slot)], after=lane.consumed)
+        lane.loaded = arrival
 
-    def _take(self, slot: torch.Tensor, arrival: int) -> None:
+    def _take(self, lane: _Lane, slot: torch.Tensor, keys: Message) -> None:
         if not self._bus.is_cuda:
-            self._theirs = slot
+            lane.theirs = slot
             return
+        arrival = keys["arrival"] if self._leads else 0
         with self._changed:
             if not self._changed.wait_for(lambda: self._heard >= arrival, _THREAD_SECONDS):
                 raise JobError(f"the thread that copies messages to {self._bus.device} has stopped; its error is above")
-            if not arrival or self._loaded != arrival:
-                self._upload(slot, arrival)
+            if not arrival or lane.loaded != arrival:
+                self._upload(lane, slot, arrival or _UNANNOUNCED)
+            self._lane_of_slot[keys["slot"]] = lane
             self._taken = self._heard
-        self._uploaded.synchronize()  # the worker reuses the slot after the reply
+        lane.uploaded.synchronize()  # the worker reuses the slot after the reply

@@ -21,7 +21,7 @@ _SCALE = "gossipgrad_moment_scale"
 # Replicas drift apart with p times the steps between two exchanges of a weight. Beyond this, a larger p does harm.
 _MAX_DRIFT = 8
 _SECOND_MOMENTS = ("exp_avg_sq", "max_exp_avg_sq")
-_MAX_WORKERS = 32
+_FILLED_WORKERS = 32  # A first moment counts as filled once it allows so many, or all that are to be matched.
 # The factor in a step that a fused optimizer skips after an overflow. What is added to moments this large is rounded
 # away, so they return unchanged, and the host need not wait for the GPU to learn of the overflow.
 _SKIPPED_SCALE = 2.0**40
@@ -29,8 +29,11 @@ ADAMS = (torch.optim.Adam, torch.optim.AdamW)  # a subclass may step in its own 
 
 
 def workers_to_match(workers: int, mix_steps: float) -> float:
-    """`mix_steps` lie between two exchanges of a weight; 0 if the algorithm is no gossip of weights."""
-    return max(1, min(workers, _MAX_WORKERS, _MAX_DRIFT / mix_steps)) if mix_steps else 1
+    """`mix_steps` lie between two exchanges of a weight; 0 if the algorithm is no gossip of weights.
+
+    This is for an optimizer whose momentum is not mixed. The worker has the same rule, and the rest of it.
+    """
+    return max(1, min(workers, _MAX_DRIFT / mix_steps)) if mix_steps else 1
 
 
 def corrects(optimizer: torch.optim.Optimizer, group: dict[str, Any]) -> bool:
@@ -79,16 +82,18 @@ class SecondMoment:
     @torch.no_grad()
     def _correct(self, optimizer: Any, group: dict[str, Any]) -> None:
         beta1, beta2 = map(float, group["betas"])
-        weights = [weight for weight in group["params"] if weight.grad is not None]
-        stepping = [optimizer.state.get(weight) for weight in weights]
-        if not (stepping and all(stepping) and beta1 and beta2):
+        stepping = [weight for weight in group["params"] if weight.grad is not None]
+        weights = [weight for weight in stepping if optimizer.state.get(weight)]
+        if not (weights and beta1 and beta2):
             return
-        # A new first moment says nothing of the gradient yet, so the scale grows as that fills.
-        scale = self.workers
-        if counts := [state["step"] for state in stepping if state["step"] not in self._filled]:
+        # A new first moment says nothing of the gradient yet, so the scale grows as that fills. A weight without
+        # one counts as one step old: the others may hold a partner's momentum, and need some correction.
+        scale = self.workers if len(weights) == len(stepping) else min(self.workers, 1 / beta1)
+        steps = (optimizer.state[weight]["step"] for weight in weights)
+        if counts := [count for count in steps if count not in self._filled]:
             empty = beta1 ** float(torch.stack(counts).min())
             scale = 1 / empty if empty * scale > 1 else scale
-            self._filled.update(counts if empty * _MAX_WORKERS <= 1 else ())
+            self._filled.update(counts if empty * max(_FILLED_WORKERS, self.workers) <= 1 else ())
         batches: dict[object, list[torch.Tensor]] = {}  # CUDA fuses only tensors of one type and device.
         for weight in weights:
             batches.setdefault((weight.dtype, weight.device), []).append(weight)

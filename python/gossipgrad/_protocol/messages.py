@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal, TypedDict
 
 VERSION = 3
-RequestOp = Literal["open", "gather", "next", "bucket", "update", "average", "finish", "log", "error"]
+RequestOp = Literal["open", "gather", "next", "bucket", "mix", "update", "average", "finish", "log", "error"]
 AnswerOp = Literal["opened", "step", "epoch_end", "done", "gathered", "alone", "ok", "abandoned"]
 CallOp = Literal[
     "fetch", "evict", "attach", "slot", "signs", "get_state", "set_state", "measure", "save", "load", "locate"
@@ -46,6 +46,8 @@ class Request(Plan, total=False):
     scratch: int
     layout: str
     codec: str
+    momentum: str
+    momentum_obstacle: str
     cuts: list[list[int]]
     has_16_bits: bool
     start: int  # these two also in the reply to `locate`
@@ -80,6 +82,9 @@ class Request(Plan, total=False):
     # bucket
     ready: int
     needed: int
+    # mix
+    what: Literal["weights", "relay", "momentum"]
+    bucket: int
     # error, refused
     message: str
     may_retry: bool
@@ -130,6 +135,8 @@ class Message(Hello, total=False):
     no_wait: bool
     bucket: int
     mix_steps: float
+    matched_workers: float
+    bucket_ends: list[int]
     # gathered
     sizes: list[int]
     # alone, stop
@@ -145,8 +152,12 @@ class Message(Hello, total=False):
     begin: int
     end: int
     writes: bool
+    # attach, slot
+    codec: int
     # attach
     fragments: list[list[int]]
+    contents: list[Literal["weights", "momentum", "both"]]
+    at_once: bool
     encoding: str
     awaited: bool
     arrivals: int

@@ -123,6 +123,14 @@ class Replica:
         torch.clear_autocast_cache()
 
     @contextlib.contextmanager
+    def mixed_in_step(self) -> Iterator[None]:
+        """Stands for publish() and adopt() around a mix during a step, whose backward pass must stay valid."""
+        self.copies.before_mixing(self._shared)
+        yield
+        self.copies.after_mixing(self._shared)
+        torch.clear_autocast_cache()
+
+    @contextlib.contextmanager
     def restored(self) -> Iterator[Callable[[], None]]:
         """Undoes on exit, and on request, whatever was done to the tensors."""
         self.publish()

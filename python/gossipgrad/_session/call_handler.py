@@ -19,15 +19,15 @@ from .._state.script_state import State
 class Calls:
     def __init__(self, state: State, rank: int) -> None:
         self._state, self._rank = state, rank
-        self.slots: Slots | None = None
+        self.slots: dict[int, Slots] = {}  # by the number of their codec in the view
         self.signs: Signs | None = None
 
     def detach(self) -> None:
-        if self.slots:
-            self.slots.close()
+        while self.slots:
+            self.slots.popitem()[1].close()
         if self.signs:
             self.signs.close()
-        self.slots = self.signs = None
+        self.signs = None
 
     def reply(self, call: Frame) -> tuple[Request, bytearray | None]:
         op = call.keys["op"]
@@ -75,23 +75,26 @@ class Calls:
             self.detach()
             mirror.evict()
             self.signs = Signs(state.replica, keys, call.descriptor)
-        elif self.slots is None:
+        elif keys.get("codec", 0) not in self.slots:
             return {"detached": True}
         else:
             mirror.evict()
-            self.slots.serve(keys, call.descriptor)
+            self.slots[keys.get("codec", 0)].serve(keys, call.descriptor)
         return {}
 
     def _attach(self, keys: Message, descriptor: int) -> list[int]:
-        self.detach()
+        if (number := keys.get("codec", 0)) == 0:
+            self.detach()
         replica = self._state.replica
-        codec = Codec(replica, keys["fragments"], keys["encoding"], keys["seed"], self._rank)
+        contents, momentum = keys.get("contents", ()), self._state.momentum
+        codec = Codec(replica, keys["fragments"], keys["encoding"], keys["seed"], self._rank, contents, momentum)
         bus = Bus(next(iter(replica.model.weights.values())))
         try:
-            self.slots = Slots(codec, bus, descriptor, keys, leads=replica.model.group.rank == 0)
+            self.slots[number] = Slots(codec, bus, descriptor, keys, leads=replica.model.group.rank == 0)
         except torch.cuda.OutOfMemoryError:
+            size = sum(codec.sizes) if keys.get("at_once") else max(codec.sizes)
             raise UsageError(
-                f"{bus.device} has no room for two messages of {max(codec.sizes) / 1e9:.2f} GB: raise "
+                f"{bus.device} has no room for two messages of {size / 1e9:.2f} GB: raise "
                 "exchange.fragments, or set exchange.encoding to int8"
             ) from None
         return codec.sizes

@@ -31,6 +31,7 @@ from .._state.script_state import Script, State
 from . import adapter_hint, data_traits
 from .call_handler import Calls
 from .grace import Grace
+from .mixing import Mixing
 from .succession import Succession
 from .updates import Updates
 from .worker import Worker
@@ -138,6 +139,8 @@ class Session:
             state.replica.require_float32_range()
         if gradients:
             refuse_sparse(script.module)
+        mixes_weights = not (worker.is_absent or gradients)
+        momentum, obstacle = codec.describe_momentum(state.replica, state.momentum) if mixes_weights else ("", "")
         request: Request = {
             "op": "open",
             "version": VERSION,
@@ -150,6 +153,8 @@ class Session:
             "scratch": scratch_floats(len(model.weights)) if gradients else 0,
             "layout": model.checksum(frozen=False),
             "codec": "" if worker.is_absent else codec.describe(state.replica),
+            "momentum": momentum,
+            "momentum_obstacle": obstacle,
             "cuts": [signs.cuts(weight) for weight in model.weights.values()],
             "has_16_bits": sum(t.numel() * (t.element_size() - 3) for t in model.weights.values()) < 0,
             "start": start,
@@ -165,7 +170,9 @@ class Session:
         opened = worker.request({**request, **plan}, "opened")
         if not worker.is_absent:
             self._share(opened, gradients)
-        self.updates.open(model, mixes_weights=not (worker.is_absent or gradients), warn=worker.warn)
+        if momentum:
+            self.updates.mixing = Mixing(state, lambda keys: worker.request(keys, "ok"))
+        self.updates.open(model, state.momentum, mixes_weights, worker.warn)
         if not worker.is_absent:
             state.later.watch(self.updates.correct)
             if not worker.hello.get("identical_replicas"):  # Those all skip the same steps, as under DDP.
@@ -385,6 +392,7 @@ class Session:
     def unite(self) -> bool:
         """Inside a step, replaces the weights by the workers' mean for good. False if they cannot meet."""
         self.state.checks.has_united = True
+        self._finish_mixing()
         with torch.inference_mode(False):
             answer = self._exchange({"op": "average", "in_step": True}, "ok", "alone").keys
             self._average_iterates()
@@ -395,6 +403,7 @@ class Session:
         if self.done or self._averaging or not self.clock.plan or not self.state.begun or self.clock.between_rounds:
             yield
             return
+        self._finish_mixing()
         with self.state.replica.restored() as undo:
             answer: Message = {"op": "alone", "reason": _BEHIND}
             if self.phase is not Phase.CATCHING_UP:
@@ -409,6 +418,11 @@ class Session:
             finally:
                 self._averaging = False
 
+    def _finish_mixing(self) -> None:
+        """A mix that came after a mean would move the replicas apart again, or be undone with the mean."""
+        if self.updates.mixing:
+            self.updates.mixing.finish_weights()
+
     def _end_step(self, op: Literal["next", "finish"], *answers: AnswerOp) -> Frame:
         worker, state, clock, stepped = self.worker, self.state, self.clock, self.phase is Phase.IN_STEP
         gradients, leads_others = self.updates.gradients, worker.rank == 0 and worker.size > 1
@@ -419,6 +433,8 @@ class Session:
             state.end_step(mixes_weights=not (gradients or worker.is_absent))
         self._enter(Phase.BETWEEN_STEPS)
         self.updates.set_batch(None)
+        if self.updates.mixing:
+            self.updates.mixing.end_step()
         rate = number(float(self.script.optimizers[0].param_groups[0].get("lr") or 0.0))
         seconds, self.logged.data_seconds = self.logged.data_seconds, 0.0
         state.final = op == "finish" and state.edits.converted()
@@ -433,8 +449,8 @@ class Session:
         final = state.edits.backup() if is_final and leads_others else None
         if stepped and is_last and leads_others:
             state.edits.note_zeros()
-        if stepped and worker.calls.slots:
-            worker.calls.slots.end_step()
+        for slots in worker.calls.slots.values() if stepped else ():
+            slots.end_step()
         if stepped and worker.calls.signs:
             worker.calls.signs.end_step()
         logged = self._take_logged(late=stepped and not is_last)
@@ -488,8 +504,10 @@ class Session:
         clock.begin_step(keys)
         self._enter(Phase.STEP_BEGUN)
         self.updates.begin_step(keys)
+        mixes_in_step = self.updates.mixing is not None and self.updates.mixing.begin_step(keys)
         if worker.size > 1:
-            state.checks.begin_step()
+            if not mixes_in_step:
+                state.checks.begin_step()
             comparable = clock.ended_epoch is not None and not clock.disturbed
             state.tracked.begin_step(keys["epoch"], comparable, has_epochs=clock.per_epoch > 0)
         clock.ended_epoch, state.drifting = None, []

@@ -12,15 +12,18 @@ from .._base.errors import UsageError, Warn
 from .._exchange.gradients import Gradients
 from .._optim.adam_correction import SecondMoment, workers_to_match
 from .._optim.later import innermost
+from .._optim.momentum import Momentum
 from .._optim.smoothing import Smoothing
 from .._protocol.messages import Message
 from .._replica.model import Model
+from .mixing import Mixing
 from .step_noise import StepNoise
 
 
 class Updates:
     """Attributes:
     gradients: if the algorithm exchanges those.
+    mixing: if the job could mix the momentum.
     accumulates: a step may have more batches than the script has asked for.
     in_spare: the present batch belongs to no step.
     drops: its update would part equal replicas.
@@ -28,13 +31,15 @@ class Updates:
 
     def __init__(self) -> None:
         self.gradients: Gradients | None = None
+        self.mixing: Mixing | None = None
         self.noise = StepNoise(())
         self.accumulates = self.in_spare = self.drops = self._is_early = self._is_over = False
         self._corrections = weakref.WeakSet[Any]()  # their optimizers hold them
+        self._with_mixed_momentum = weakref.WeakSet[SecondMoment]()  # some of those
 
-    def open(self, model: Model, mixes_weights: bool, warn: Warn) -> None:
+    def open(self, model: Model, momentum: Momentum, mixes_weights: bool, warn: Warn) -> None:
         self._unwatched, self._corrects = list(model.optimizers), mixes_weights and model.overrides.adam_correction
-        self._warn = warn
+        self._warn, self._momentum = warn, momentum
         self.noise = StepNoise(model.weights.values())
         for optimizer in model.optimizers:
             self.correct(optimizer)
@@ -45,8 +50,14 @@ class Updates:
         """Also without the correction, since a checkpoint of an earlier release may hold scaled moments."""
         for inner in innermost(optimizer):
             self.noise.add_optimizer(inner)
+            if self.mixing:
+                self._momentum.adopt(inner)
+                inner.register_step_pre_hook(self.mixing.before_optimizer)
             smoothing = Smoothing(inner, self._warn)
-            self._corrections.update([smoothing, SecondMoment(inner, smoothing.averages)])
+            second_moment = SecondMoment(inner, smoothing.averages)
+            self._corrections.update([smoothing, second_moment])
+            if self.mixing and self._momentum.is_mixed_for(inner):
+                self._with_mixed_momentum.add(second_moment)
 
     def watch(self) -> None:
         compiler: Any = torch.compiler
@@ -56,6 +67,9 @@ class Updates:
     def begin_step(self, keys: Message) -> None:
         for correction in self._corrections if self._corrects else ():
             correction.workers = workers_to_match(keys["size"], keys.get("mix_steps", 0))
+        for correction in self._with_mixed_momentum if self._corrects else ():
+            correction.workers = keys.get("matched_workers", correction.workers)
+        self._momentum.begin_step()
         if self.gradients:
             self.gradients.begin_step(keys.get("bucket", 0), alone=keys["size"] == 1)
 
@@ -72,6 +86,8 @@ class Updates:
         self.set_batch(None)
         if self.gradients:
             self.gradients.close()
+        if self.mixing:
+            self.mixing.end_step()
         for correction in self._corrections:
             correction.workers = 1
             getattr(correction, "averages", {}).clear()

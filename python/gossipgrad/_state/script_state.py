@@ -15,6 +15,7 @@ from .._base.dtensor import gathered, is_sharded
 from .._base.errors import Warn
 from .._base.fingerprint import fingerprint
 from .._optim.later import LaterOptimizers
+from .._optim.momentum import Momentum
 from .._optim.schedulers import Paces, Schedulers
 from .._protocol.messages import Hello, Plan, Request
 from .._replica.buffers_and_frozen import Unmixed
@@ -61,6 +62,7 @@ class State:
         # Where the replicas stay equal, running statistics are rank 0's, as under DDP.
         mixes_statistics = not hello.get("identical_replicas")
         self.replica = Replica(model, mixes_statistics)
+        self.momentum = Momentum(model.weights, model.optimizers, model.overrides.adam_correction)
         self.edits = Edits(self.replica)
         self.unmixed = Unmixed(model, mixes_statistics, script.unshared)
         self.later = later = LaterOptimizers(model.optimizers, model.names)

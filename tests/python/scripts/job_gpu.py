@@ -30,7 +30,7 @@ def select(has_triton=False):
     """Returns this process's GPU."""
     if mock_cuda:
         _hand_over(Slots, "_offer", lambda _, slot: slot)
-        _hand_over(Slots, "_take", lambda _, slot, arrival: slot, is_at_end=True)
+        _hand_over(Slots, "_take", lambda _, lane, slot, keys: slot, is_at_end=True)
         _hand_over(Buckets, "_offer", lambda buckets: buckets._hosts[buckets._ready])
         _hand_over(Buckets, "finish", lambda buckets: buckets._shared, is_at_end=True)
         _hand_over(Signs, "serve", lambda signs, keys: signs._memory, is_at_end=True)
