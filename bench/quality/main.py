@@ -36,14 +36,18 @@ VERSION = (sys.version, torch.__version__, [(ROOT / name).read_text() for name i
 SIGN_SOURCES = ("bench/quality/sign_mean.py", "python/gossipgrad/_exchange/sign_rule.py")
 SIGN_VERSION = (VERSION, [(ROOT / name).read_text() for name in SIGN_SOURCES])
 PRICED = {
-    "defaults: three partners": Exchange(16),
-    "plain Adam": Exchange(16, plain_adam=True),
-    "three partners, int8": Exchange(16, int8=True),
-    "two partners": Exchange(16, partners=2),
-    "one partner, no overlap": Exchange(16, overlap=False),
-    "one partner": Exchange(16, partners=1),
-    "one partner, 3 fragments": Exchange(16, fragments=3),
-    "one partner, 12 fragments": Exchange(16, fragments=12),
+    "defaults: two fresh partners, both in int8": Exchange(16),
+    "one fresh partner, both in int8": Exchange(16, partners=1),
+    "one late partner, both in int8": Exchange(16, overlap=True),
+    "one late partner, both in int8, 3 fragments": Exchange(16, fragments=3),
+    "defaults, a tenth of the messages lost": Exchange(16, lost=0.1),
+    "weights: three partners": Exchange(16, momentum=False),
+    "weights: three partners, a tenth of the messages lost": Exchange(16, momentum=False, lost=0.1),
+    "weights: two partners": Exchange(16, momentum=False, partners=2),
+    "weights: one fresh partner": Exchange(16, momentum=False, overlap=False),
+    "weights: one late partner": Exchange(16, momentum=False, partners=1),
+    "weights: one late partner, 3 fragments": Exchange(16, momentum=False, fragments=3),
+    "weights: one late partner, 12 fragments": Exchange(16, momentum=False, fragments=12),
 }
 
 
@@ -101,7 +105,8 @@ def gaps(options: argparse.Namespace) -> Iterator[list[str]]:
         digits = 3 if MODELS[name].figure == "loss" else 2
         for replicas in options.replicas:
             reference = all_reduce(name, replicas, options)
-            figure, same = mean(reference, options.seeds), reference._replace(exchange=Exchange(replicas))
+            exchange = Exchange(replicas, momentum=False if options.weights_only else None, partners=options.partners)
+            figure, same = mean(reference, options.seeds), reference._replace(exchange=exchange)
             row = [f"{name}: {MODELS[name].figure}", str(replicas), f"{figure:.{digits}f} at {reference.rate}"]
             row.append(f"{mean(same, options.seeds) - figure:+.{digits}f}")
             if not options.same_rate:
@@ -135,8 +140,10 @@ def main() -> int:
     add = parser.add_argument
     add("--bin", type=Path, required=True, help=argparse.SUPPRESS)
     add("--length", choices=LENGTHS, default="short", help="long is four times short")
-    add("--models", nargs="+", choices=MODELS, default=list(MODELS))
-    add("--replicas", nargs="+", type=int, choices=(2, 4, 8, 16, 32, 64), default=REPLICAS)
+    add("--models", nargs="+", choices=MODELS, default=["transformer", "batch-norm"])
+    add("--replicas", nargs="+", type=int, choices=(2, 4, 8, 16, 32, 64, 128), default=REPLICAS)
+    add("--partners", type=int, default=0, help="of each step, instead of the default")
+    add("--weights-only", action="store_true", help="do not mix the momentum, as under `payload: weights`")
     add("--seeds", type=int, default=3)
     add("--same-rate", action="store_true", help="do not search for gossip's best learning rate")
     add("--prices", action="store_true", help="compare settings instead, for the transformer with 16 replicas")

@@ -40,12 +40,12 @@ def text() -> tuple[Tensor, Tensor]:
     return rows[torch.arange(len(rows)) % 20 > 0], rows[::20]
 
 
-def transformer(seed: int, rates: list[float]) -> Training:
+def transformer(seed: int, rates: list[float], rows: int = ROWS) -> Training:
     torch.manual_seed(seed)
     return Training(
         gpt.GPT(width=64),
         lambda weights: torch.optim.AdamW(weights, betas=(0.9, 0.95), weight_decay=0.1, fused=True),
-        lambda step: (gpt.draw(text()[0], ROWS, seed * 10**6 + step),),
+        lambda step: (gpt.draw(text()[0], rows, seed * 10**6 + step),),
         rates,
         max_norm=1,
     )
@@ -131,4 +131,6 @@ FINE_TUNING = Model(fine_tuning, lambda model: float(model(tokens()[1])), "loss"
 MODELS = {
     "transformer": Model(transformer, validation_loss, "loss", min, 300, 0.02),
     "batch-norm": Model(classifier, test_accuracy, "accuracy, %", max, 200, 0.1),
+    "transformer-128": Model(functools.partial(transformer, rows=128), validation_loss, "loss", min, 300, 0.02),
+    "fine-tuning": FINE_TUNING,
 }

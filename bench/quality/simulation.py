@@ -31,22 +31,46 @@ class Training:
 
 @dataclass(frozen=True)
 class Exchange:
-    """The defaults are a script job's: gossip-grad with `overlap: step`."""
+    """What is None or 0 is as a script job has it by default (core/spec/exchange/defaults.h)."""
 
     replicas: int
     all_reduce: bool = False
     signs: bool = False  # sign-mean, which reads only `fragments`
     plain_adam: bool = False
     rotate: bool = True
-    overlap: bool = True
+    momentum: bool | None = None
+    overlap: bool | None = None  # The first partner's message is a step old, as under `overlap: step`.
     partners: int = 0
     fragments: int = 1  # real ones begin at a turn that the seed draws
-    int8: bool = False  # a real job rounds by other random numbers, and spares small tensors
+    int8: bool | None = None  # a real job rounds by other random numbers, and spares small tensors of the weights
+    lost: float = 0  # the share of the messages that never arrive
+
+    @property
+    def has_momentum(self) -> bool:
+        is_gossip = not (self.all_reduce or self.signs)
+        return is_gossip and self.replicas >= 8 if self.momentum is None else self.momentum
+
+    @property
+    def is_late(self) -> bool:
+        return not self.has_momentum or self.fragments > 1 if self.overlap is None else self.overlap
+
+    @property
+    def is_int8(self) -> bool:
+        return self.has_momentum and self.replicas >= 8 if self.int8 is None else self.int8
 
     @property
     def partner_count(self) -> int:
-        by_size = 1 if self.replicas <= 8 else 3 if self.replicas <= 32 else 4
-        return self.partners or (by_size if self.overlap and self.fragments == 1 else 1)
+        if self.partners or self.replicas <= 8 or self.overlap is not None or self.fragments > 1:
+            return self.partners or 1
+        return 2 if self.has_momentum else 3 if self.replicas <= 32 else 4
+
+    @property
+    def matched_workers(self) -> float:
+        """The p of Adam's correction, as WorkersToMatch in core/spec/exchange/plan.h has it."""
+        if self.has_momentum and not self.is_late:
+            return self.replicas
+        mix_steps = self.fragments / (4 if self.signs else self.partner_count)
+        return max(workers_to_match(self.replicas, mix_steps), 2 if self.has_momentum else 1)
 
 
 def sources(exchange: Exchange) -> Iterator[Tensor]:
@@ -75,8 +99,7 @@ def train(training: Training, exchange: Exchange) -> float:
     buffers = {name: torch.stack([buffer] * size) for name, buffer in model.named_buffers()}
     optimizer = training.optimizer([weights])
     if not (exchange.all_reduce or exchange.plain_adam):
-        mix_steps = exchange.fragments / (4 if exchange.signs else exchange.partner_count)
-        SecondMoment(optimizer).workers = workers_to_match(size, mix_steps)
+        SecondMoment(optimizer).workers = exchange.matched_workers
     sizes = [weight.numel() for weight in named.values()]
     signs = SignMean(weights.detach(), sizes, exchange.fragments) if exchange.signs else None
 
@@ -86,11 +109,23 @@ def train(training: Training, exchange: Exchange) -> float:
         result: Tensor = functional_call(model, (own, own_buffers), batch)
         return result
 
-    def difference(values: Tensor, source: Tensor) -> Tensor:
-        sent = in_int8(values) if exchange.int8 else values
-        return sent.index_select(0, source).sub_(sent)
+    def mixed_vectors(fragment: int) -> list[Tensor]:
+        state = optimizer.state[weights] if exchange.has_momentum else {}
+        vectors = [weights.detach(), *(state[key] for key in ("exp_avg", "momentum_buffer") if key in state)]
+        return [vector.tensor_split(exchange.fragments, dim=1)[fragment] for vector in vectors]
 
-    schedule, fragments = sources(exchange), weights.detach().tensor_split(exchange.fragments, dim=1)
+    def differences(fragment: int, source: Tensor) -> list[Tensor]:
+        sent = [in_int8(vector) if exchange.is_int8 else vector for vector in mixed_vectors(fragment)]
+        found = [vector.index_select(0, source).sub_(vector) for vector in sent]
+        arrived = torch.rand(size, 1) >= exchange.lost if exchange.lost else None
+        return found if arrived is None else [vector.mul_(arrived) for vector in found]
+
+    def mix(fragment: int, changes: list[Tensor]) -> None:
+        # A message from before the first update has no momentum.
+        for vector, change in zip(mixed_vectors(fragment), changes, strict=False):
+            vector.add_(change, alpha=0.5)
+
+    schedule = sources(exchange)
     for step, rate in enumerate(training.rates):
         if step % exchange.fragments == 0:
             first, *later = (next(schedule) for _ in range(exchange.partner_count))
@@ -106,12 +141,12 @@ def train(training: Training, exchange: Exchange) -> float:
             optimizer.step()
             signs.exchange(step)
             continue
-        fragment = fragments[step % exchange.fragments]
-        early = difference(fragment, first) if exchange.overlap else None
+        fragment = step % exchange.fragments
+        early = differences(fragment, first) if exchange.is_late else None
         optimizer.step()
-        fragment.add_(difference(fragment, first) if early is None else early, alpha=0.5)
+        mix(fragment, differences(fragment, first) if early is None else early)
         for source in later if step and not exchange.all_reduce else ():
-            fragment.add_(difference(fragment, source), alpha=0.5)
+            mix(fragment, differences(fragment, source))
 
     if signs:
         signs.exchange(None)
