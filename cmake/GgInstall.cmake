@@ -68,7 +68,7 @@ set(CPACK_GENERATOR DEB)
 set(CPACK_STRIP_FILES ON)
 set(CPACK_PACKAGE_CONTACT "The GossipGraD authors")
 set(CPACK_PACKAGE_DESCRIPTION "A coordinator, workers and the ggctl command line for data-parallel training in which
-each worker exchanges weights with one partner per step.
+each worker exchanges weights with one or two partners per step.
 To train PyTorch scripts, add /usr/share/gossipgrad/python to PYTHONPATH.")
 set(CPACK_INSTALL_DEFAULT_DIRECTORY_PERMISSIONS
     OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ WORLD_EXECUTE)

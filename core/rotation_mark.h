@@ -26,6 +26,15 @@ inline bool AllHoldRotations(const View& view) {
   });
 }
 
+// The worker mixes momentum as fresh_gossip.h and no_wait_gossip.h in worker/exchange describe.
+inline constexpr absl::string_view kMomentumMark = ";momentum";
+
+inline bool AllMixMomentum(const View& view) {
+  return std::ranges::all_of(view.members, [](const Member& member) {
+    return absl::StrContains(member.address, kMomentumMark);
+  });
+}
+
 }  // namespace gg
 
 #endif  // GOSSIPGRAD_CORE_ROTATION_MARK_H_

@@ -34,7 +34,6 @@ spec:
     # The default algorithm, gossip-grad, has one partner per step, and three or four beyond eight workers.
     schedule: dissemination   # for any number of workers; an update reaches all workers in ceil(log2 p) steps
     rotate: true              # change partners every round
-    payload: weights          # half the bytes of weights-momentum at the same accuracy; gradients alone would drift apart
     tune: auto                # on slow links, choose the algorithm and settings that hide the exchange
 
   train:

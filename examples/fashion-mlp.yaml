@@ -31,7 +31,6 @@ spec:
     policy: cosine
 
   exchange:
-    payload: weights
     tune: auto                # fits the exchange to slow links
 
   train:

@@ -21,7 +21,8 @@ namespace v1 = gossipgrad::v1;
 #define GG_PREPARED_FIELDS(X)                                                         \
   X(schedule_fingerprint) X(data_fingerprint) X(model_fingerprint) X(parameter_count) \
   X(steps_per_epoch) X(total_steps) X(transport) X(model_file_checksum) X(shuffles_first_shards) \
-  X(sends_16_bits) X(epochs) X(training) X(rounds) X(ranks) X(saves_on_notice) X(bits)
+  X(sends_16_bits) X(epochs) X(training) X(rounds) X(ranks) X(saves_on_notice) X(bits) \
+  X(mixes_momentum)
 #define GG_PROGRESS_FIELDS(X)                                                        \
   X(step) X(epoch) X(loss) X(learning_rate) X(samples_per_second) X(comm_wait_ratio) \
   X(skipped_exchanges) X(partner_distance) X(completing) X(ring_wait_ratio) \

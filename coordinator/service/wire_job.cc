@@ -8,6 +8,7 @@
 #include "coordinator/store/job_codec.h"
 #include "core/first_names.h"
 #include "core/incident.h"
+#include "core/spec/exchange/defaults.h"
 #include "core/utf8.h"
 #include "proto/codec/job_spec_codec.h"
 #include "proto/codec/view_codec.h"
@@ -257,7 +258,8 @@ v1::Job JobWithoutWorkers(const ClusterState& state, const Job& job, History his
   }
   out.set_restarts(static_cast<uint32_t>(job.restarts));
   out.set_view(job.view);
-  if (job.tuning.exchange != ExchangeTuning()) *out.mutable_tuning() = ToProto(job.tuning.exchange);
+  const ExchangeTuning tuning = WithDefaults(job.tuning.exchange, DefaultTuningOf(job));
+  if (tuning != ExchangeTuning()) *out.mutable_tuning() = ToProto(tuning);
   out.set_revision(job.revision);
   if (detail == JobDetail::kBrief) {
     if (out.has_result()) out.mutable_result()->clear_replica_accuracy();

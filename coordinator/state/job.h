@@ -105,6 +105,7 @@ struct PreparedReport {
   uint32_t ranks = 0;
   bool saves_on_notice = false;
   uint32_t bits = 0;
+  bool mixes_momentum = false;
   friend bool operator==(const PreparedReport&, const PreparedReport&) = default;
 };
 
@@ -639,14 +640,14 @@ bool MayRun(const WorkerInfo& worker, const JobSpec& spec);
 class WorkerSpecs {
  public:
   WorkerSpecs(const Job& job, size_t workers);
-  // adaptive_deadline means something else to an earlier release.
-  const std::shared_ptr<const JobSpec>& For(const WorkerInfo& worker) const {
-    return worker.takes_tuning ? current_ : earlier_;
-  }
+  // Earlier releases refuse a fixed payload, and adaptive_deadline means something else to the first.
+  const std::shared_ptr<const JobSpec>& For(const WorkerInfo& worker) const;
 
  private:
-  std::shared_ptr<const JobSpec> current_, earlier_;
+  std::shared_ptr<const JobSpec> current_, without_momentum_, earlier_;
 };
+// The settings with which the job's present members begin (core/spec/exchange/defaults.h).
+ExchangeTuning DefaultTuningOf(const Job& job);
 // The worker as the other members see it. Its host's name is the label "host", unless it has one.
 Member MemberOf(const WorkerInfo& worker);
 

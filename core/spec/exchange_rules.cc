@@ -30,6 +30,8 @@ constexpr int64_t kFarApartSteps = 10;
 // From here on, int8 saves as many bytes as fragments do, and costs less accuracy.
 constexpr int64_t kManyFragments = 4;
 
+// From here on, gossip of gradients needs exact averages.
+constexpr int64_t kDivergingWorkers = 8;
 // The fields of the numbers of workers that a job may start with.
 constexpr absl::string_view kMin = "spec.workers.min";
 constexpr absl::string_view kMax = "spec.workers.max";
@@ -121,6 +123,19 @@ void CheckHypercube(const JobSpec& spec, std::vector<FieldError>& out) {
                       *size, " (min ", spec.workers.min, ", max ", spec.workers.max, ")"),
          "use dissemination, or set min and max to the same power of two"});
   }
+}
+
+// Nothing pulls replicas together that share only gradients. docs/benchmarks/convergence.md#ablations.
+void CheckPartnerGradients(const JobSpec& spec, std::vector<FieldError>& out) {
+  const ExchangePlan plan = PlanOf(spec.exchange);
+  if (!plan.partner_gradients || plan.grouped || spec.exchange.average_every > 0 ||
+      spec.workers.min < kDivergingWorkers) {
+    return;
+  }
+  out.push_back({"spec.exchange.payload",
+                 absl::StrCat("gradients alone lets the replicas drift apart, and with ",
+                              kDivergingWorkers, " workers or more the training diverges"),
+                 "remove it, or set spec.exchange.average_every (for example 8)"});
 }
 
 void CheckProportionalBatches(const JobSpec& spec, std::vector<FieldError>& out) {
@@ -310,8 +325,8 @@ void WarnOfStreaming(const JobSpec& spec, std::vector<FieldError>& out) {
                    "set spec.exchange.period (NoLoCo) or spec.exchange.average_every (SlowMo), for "
                    "example to 50"});
   }
-  // Another algorithm is chosen only where all of these are free.
-  const auto of_gossip = absl::MakeConstSpan(kTunableFields).subspan(1);
+  // Another algorithm is chosen only where all of these are free, and a payload only at the start.
+  const auto of_gossip = absl::MakeConstSpan(kTunableFields).subspan(1, kTunableFields.size() - 2);
   if (IsTunable(spec) && std::ranges::none_of(of_gossip, tuned)) {
     out.push_back(
         {"spec.exchange.tune",
@@ -346,8 +361,8 @@ std::vector<FieldError> ExchangeConflicts(const ExchangeSpec& exchange) {
 
 std::vector<FieldError> ExchangeErrors(const JobSpec& spec) {
   std::vector<FieldError> out = ExchangeConflicts(spec.exchange);
-  for (const auto check :
-       {CheckHypercube, CheckProportionalBatches, CheckReduceScatter, CheckHybrid})
+  for (const auto check : {CheckHypercube, CheckPartnerGradients, CheckProportionalBatches,
+                           CheckReduceScatter, CheckHybrid})
     check(spec, out);
   return out;
 }

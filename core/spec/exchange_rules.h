@@ -15,8 +15,8 @@
 namespace gg {
 
 // The fields of spec.exchange that `tune` chooses, and that `tune_except` may name.
-inline constexpr std::array<absl::string_view, 5> kTunableFields = {
-    "algorithm", "overlap", "encoding", "fragments", "period"};
+inline constexpr std::array<absl::string_view, 6> kTunableFields = {
+    "algorithm", "overlap", "encoding", "fragments", "period", "payload"};
 
 // The job cannot work. Fields may have values that are not in the table: rules about them hold or say nothing.
 std::vector<FieldError> ExchangeErrors(const JobSpec& spec);

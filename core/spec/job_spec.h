@@ -158,6 +158,7 @@ struct ExchangeTuning {
   bool ring_paused = false;  // samples stay with their workers
   int64_t partners = 0;
   std::string algorithm = {};
+  std::string payload = {};
   bool no_wait() const { return !shares.empty(); }
   friend bool operator==(const ExchangeTuning&, const ExchangeTuning&) = default;
 };

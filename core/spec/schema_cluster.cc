@@ -14,7 +14,8 @@ std::vector<Field> ClusterFields() {
       Choice(
           "spec.exchange.algorithm", GG_REF(exchange.algorithm), AlgorithmNames(),
           "How workers synchronize their replicas. gossip-grad: each worker exchanges with one "
-          "partner per step. allreduce: every step uses the mean gradient of all workers; "
+          "or a few partners per step. allreduce: every step uses the mean gradient of all "
+          "workers; "
           "allreduce-layerwise: the same, layer by layer during back-propagation. reduce-scatter: "
           "each worker updates one slice of the weights and sends it to all. hybrid: allreduce "
           "with "
@@ -44,7 +45,8 @@ std::vector<Field> ClusterFields() {
            "cycles from 18 workers on), so that all pairs eventually meet."),
       Choice("spec.exchange.payload", GG_REF(exchange.payload),
              {"gradients", "weights", "weights-momentum"},
-             "What workers send. With gradients alone the models drift apart, so combine it with "
+             "What workers send. If it is not set, `tune` auto gives gossip-grad weights-momentum "
+             "from 8 workers. With gradients alone the models drift apart, so combine it with "
              "`average_every`. local-sgd averages weights or weights-momentum; d-psgd, sgp, gosgd, "
              "ad-psgd and easgd need weights; the other algorithms have a fixed payload."),
       Choice("spec.exchange.overlap", GG_REF(exchange.overlap), {"none", "layerwise", "step"},
@@ -77,9 +79,10 @@ std::vector<Field> ClusterFields() {
           "over the period. sign-mean sends one per step, which divides its two bits a parameter."),
       Int("spec.exchange.partners", GG_REF(exchange.partners), "", From(0, 8),
           "Partners that a worker mixes with in each exchange, one after another. More keep the "
-          "replicas closer, and so the result nearer to all-reduce's, but only the first overlaps "
-          "with computing. 0 = one; with `tune` auto and no `overlap`, `fragments` or `period` "
-          "set, three from 9 workers and four from 33. Out of lock step it is always one."),
+          "replicas closer, and so the result nearer to all-reduce's. With weights-momentum and "
+          "`overlap` layerwise all of them overlap with computing, and otherwise only the first. "
+          "0 = one; with `tune` auto and no `overlap`, `fragments` or `period` set, two from 9 "
+          "workers, or three from 9 and four from 33 if only weights travel."),
       Float("spec.exchange.local_from_epoch", GG_REF(exchange.local_from_epoch), "epochs",
             From(0, 1e6), "Average after every step until this epoch (post-local SGD). 0 = never."),
       Choice(
@@ -116,18 +119,20 @@ std::vector<Field> ClusterFields() {
              "that is the same on all workers."),
       Float("spec.exchange.topk_share", GG_REF(exchange.topk_share), "", Above(0, 1),
             "Fraction of the values that are sent."),
-      Choice(
-          "spec.exchange.tune", GG_REF(exchange.tune), {"none", "auto"},
-          "auto: measure the links and the steps while the job runs, and choose the "
-          "`partners`, `overlap`, `encoding`, `fragments` and `period` that reach a loss soonest. "
-          "If the job sets none of these, nor `algorithm`, a slow link may also get sign-mean. "
-          "An event states the choice and its price in steps. Fields that you set stay as they "
-          "are. Nothing is tuned "
-          "with `train.deterministic`, payload gradients, schedule hierarchical or an outer "
-          "optimizer. Script jobs default to auto."),
+      Choice("spec.exchange.tune", GG_REF(exchange.tune), {"none", "auto"},
+             "auto: measure the links and the steps while the job runs, and choose the "
+             "`partners`, `payload`, `overlap`, `encoding`, `fragments` and `period` that reach a "
+             "loss "
+             "soonest. "
+             "If the job sets none of these but `payload`, nor `algorithm`, a slow link may also "
+             "get sign-mean. "
+             "An event states the choice and its price in steps. Fields that you set stay as they "
+             "are. Nothing is tuned "
+             "with `train.deterministic`, payload gradients, schedule hierarchical or an outer "
+             "optimizer. Script jobs default to auto."),
       Words("spec.exchange.tune_except", GG_REF(exchange.tune_except),
-            "Fields that `tune` leaves alone, out of algorithm, overlap, encoding, fragments and "
-            "period. "
+            "Fields that `tune` leaves alone, out of algorithm, overlap, encoding, fragments, "
+            "period and payload. "
             "ggctl adds those that the job file or --set names."),
       Float("spec.exchange.push_probability", GG_REF(exchange.push_probability), "", Above(0, 1),
             "Probability that a worker pushes its model after a step."),

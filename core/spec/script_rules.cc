@@ -119,9 +119,10 @@ void CheckScriptExchange(const ExchangeSpec& exchange, std::vector<FieldError>& 
   const Algorithm& row = *plan.algorithm;
   if (!row.not_for_scripts.empty())
     refuse("spec.exchange.algorithm", row.name, row.not_for_scripts, row.scripts_use);
-  if (exchange.payload == "weights-momentum" && IsUsed(exchange, "spec.exchange.payload")) {
+  if (exchange.payload == "weights-momentum" && IsUsed(exchange, "spec.exchange.payload") &&
+      row.sends != Algorithm::Sends::kAnyPayload) {
     refuse("spec.exchange.payload", exchange.payload,
-           "the momentum stays in the script's optimizer", "weights");
+           "only gossip-grad mixes the momentum of its optimizer", "weights");
   }
   if (exchange.payload == "gradients" && row.sends == Algorithm::Sends::kWeightsOrMomentum)
     refuse("spec.exchange.payload", exchange.payload, exchange.algorithm + " averages models",
@@ -272,8 +273,12 @@ void ApplyScriptDefaults(const FieldPaths& written, JobSpec* spec) {
   if (spec->script.ddp && !written.contains("spec.exchange.algorithm"))
     spec->exchange.algorithm =
         std::string(std::ranges::find(Algorithms(), true, &Algorithm::sends_signs)->name);
-  if (!written.contains("spec.exchange.overlap") && IsUsed(spec->exchange, "spec.exchange.overlap"))
+  // Momentum pays only with fresh weights.
+  if (!written.contains("spec.exchange.overlap") &&
+      IsUsed(spec->exchange, "spec.exchange.overlap") &&
+      spec->exchange.payload != "weights-momentum") {
     spec->exchange.overlap = "step";
+  }
   if (!written.contains("spec.exchange.tune")) spec->exchange.tune = "auto";
   if (!written.contains("spec.workers.start_timeout_seconds"))
     spec->workers.start_timeout_seconds = kScriptStartSeconds;

@@ -391,6 +391,8 @@ class Reader {
       const std::string name(leaf), path = Join("spec.exchange", leaf);
       // No algorithm but the default is ever replaced.
       if (leaf == "algorithm" && exchange.algorithm != ExchangeSpec().algorithm) continue;
+      // Any other payload shows by its value that it was chosen.
+      if (leaf == "payload" && exchange.payload != ExchangeSpec().payload) continue;
       const bool chosen =
           overridden_.contains(path) ||
           (printed ? !HasDefault(file_.spec, *FindField(path)) : places_.contains(path));

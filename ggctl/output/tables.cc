@@ -109,6 +109,7 @@ std::string TuningText(const v1::ExchangeTuning& tuning) {
   std::string text =
       no_wait ? absl::StrCat("no-wait (shares of the samples ", shares, ")") : "lock step";
   if (!tuning.algorithm().empty()) absl::StrAppend(&text, ", algorithm ", tuning.algorithm());
+  if (!tuning.payload().empty()) absl::StrAppend(&text, ", payload ", tuning.payload());
   if (!tuning.overlap().empty()) absl::StrAppend(&text, ", overlap ", tuning.overlap());
   if (!tuning.encoding().empty()) absl::StrAppend(&text, ", encoding ", tuning.encoding());
   if (tuning.partners() > 0) absl::StrAppend(&text, ", partners ", tuning.partners());

@@ -13,6 +13,7 @@
 #include "core/rng.h"
 #include "core/schedule/hybrid_groups.h"
 #include "core/schedule/schedule.h"
+#include "core/spec/exchange/defaults.h"
 #include "core/spec/exchange/plan.h"
 #include "core/spec/exchange/signs.h"
 #include "core/spec/exchange_rules.h"
@@ -163,13 +164,15 @@ class MethodRun {
       // docs/protocols.md#no-wait-gossip
       job_.exchange.average_every = 0;
       if (spec_.encoding == "topk") job_.exchange.encoding = "int8";
-      return RunFree(Fragment(model_.values()), 2, 1 / (2 * period_));
+      // Fresh partners stay in lock step, without the stragglers.
+      if (plan_.fresh_workers == 0) return RunFree(Fragment(values), 2, 1 / (2 * period_));
     }
     const bool blocking = spec_.overlap == "none";
     if (spec_.fragments > 1 || period_ > 1) {
       return Gossip({{.values = Fragment(values)}}, 1, blocking ? &kBlocking : &kWholeRound);
     }
     out_.every_step = true;
+    if (IsFreshAndHidden()) return Gossip(Buckets(model_.blocks), PayloadParts(), nullptr);
     return Gossip(Buckets(model_.blocks, PayloadParts()), PayloadParts(),
                   blocking                  ? &kBlocking
                   : spec_.overlap == "step" ? &kWholeRound
@@ -246,6 +249,9 @@ class MethodRun {
   bool StopsWaiting() const {
     return MayStopWaiting(job_) && stragglers_ > 0 && 2 * stragglers_ <= workers_ &&
            cluster_.straggler_slowdown >= job_.workers.straggler_factor;
+  }
+  bool IsFreshAndHidden() const {
+    return plan_.fresh_workers > 0 && plan_.overlap == OverlapMode::kLayerwise;
   }
   int64_t PayloadParts() const { return plan_.payload == Payload::kWeightsAndMomentum ? 2 : 1; }
   int64_t Fragment(int64_t values) const {
@@ -370,6 +376,26 @@ class MethodRun {
     return absl::OkStatus();
   }
 
+  // Each bucket's weights go to one partner after another, over links like the first one's. The
+  // momentum follows the backward pass, and is needed when the next one reaches its bucket.
+  std::vector<PartnerTransfer> FreshTransfers(const std::vector<ProfileBlock>& buckets) const {
+    std::vector<PartnerTransfer> transfers;
+    for (const bool is_momentum : {false, true}) {
+      for (const ProfileBlock& bucket : buckets) {
+        Window window = LayerwiseWindow(bucket);
+        if (is_momentum) window = {.after_start = 1 - window.before_end};
+        // The link carries other buckets while one is under way, so only the last waits for that.
+        const double relay =
+            !is_momentum && &bucket == &buckets.back() ? cluster_.network.latency : 0;
+        for (int64_t partner = 0; partner < plan_.partners; ++partner) {
+          transfers.push_back({window, WireSize(bucket.values),
+                               cluster_.network.message_overhead + (partner > 0 ? relay : 0)});
+        }
+      }
+    }
+    return transfers;
+  }
+
   // Without `window`, each bucket has its own. A stall reaches all workers after `hops` rounds.
   void PlayWith(PartnerPattern pattern, const ComputeTimes& compute,
                 const std::vector<ProfileBlock>& buckets, int64_t parts, const Window* window,
@@ -382,8 +408,9 @@ class MethodRun {
       bytes += transfers.back().bytes;
     }
     pattern.paced = !plan_.algorithm->push_sum && bytes >= kPacedBytes;
+    if (IsFreshAndHidden()) transfers = FreshTransfers(buckets);
     // Further partners follow the update one by one, over links like the first one's.
-    for (int64_t partner = 1; partner < plan_.partners; ++partner) {
+    for (int64_t partner = 1; partner < plan_.partners && !IsFreshAndHidden(); ++partner) {
       transfers.push_back(
           {kBlocking, bytes, cluster_.network.message_overhead + cluster_.network.latency});
     }
@@ -504,6 +531,7 @@ absl::StatusOr<Prediction> Predict(const Cluster& cluster, const std::string& al
   if (const std::vector<FieldError> errors = ExchangeErrors(job); !errors.empty()) {
     return absl::InvalidArgumentError(absl::StripPrefix(ToString(errors[0]), "spec."));
   }
+  job = TunedForView(std::move(job), {}, workers, /*all_mix_momentum=*/true);
   MethodRun run(cluster, std::move(job), workers, seed);
   GG_RETURN_IF_ERROR(workers == 1 ? run.None() : (run.*method->play)());
   return run.Finish();

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: gossipgrad
-description: Trains neural networks on many machines; workers exchange their weights with one partner per step
+description: Trains neural networks on many machines; workers exchange their weights with one or two partners per step
 type: application
 version: 0.5.0
 appVersion: "0.5.0"

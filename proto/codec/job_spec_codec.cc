@@ -229,6 +229,7 @@ v1::ExchangeTuning ToProto(const ExchangeTuning& tuning) {
   proto.set_ring_paused(tuning.ring_paused);
   proto.set_partners(tuning.partners);
   proto.set_algorithm(tuning.algorithm);
+  proto.set_payload(tuning.payload);
   return proto;
 }
 
@@ -240,7 +241,8 @@ ExchangeTuning FromProto(const v1::ExchangeTuning& proto) {
           .period = proto.period(),
           .ring_paused = proto.ring_paused(),
           .partners = proto.partners(),
-          .algorithm = proto.algorithm()};
+          .algorithm = proto.algorithm(),
+          .payload = proto.payload()};
 }
 
 }  // namespace gg

@@ -95,6 +95,7 @@ Json TuningToJson(const v1::Job& job) {
   return {{"mode", tuning.no_wait() ? "no-wait" : "lock-step"},
           {"shares", tuning.shares},
           {"algorithm", exchange.algorithm},
+          {"payload", exchange.payload},
           {"overlap", exchange.overlap},
           {"encoding", exchange.encoding},
           {"partners", PlanOf(exchange, std::max<int64_t>(1, workers)).partners},

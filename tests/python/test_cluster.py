@@ -12,6 +12,8 @@ from script_cluster import BIN, Page, Run, ScriptCluster, finals, sets, steps_by
 
 import gossipgrad
 
+FRESH = {"exchange__payload": "weights-momentum", "exchange__partners": 2, "exchange__encoding": "int8"}
+
 
 def local_run(workers, command, code=0, seconds=120, **fields):
     run = Run("local", "run", "--workers", workers, "-o", "json", *sets(**fields), "--", *command)
@@ -153,7 +155,8 @@ def test_the_model_outlives_an_exception_after_training(tmp_path):
 
 
 @pytest.mark.long
-def test_fast_workers_take_over_the_samples_of_a_straggler(tmp_path):
+@pytest.mark.parametrize("fields", [{}, FRESH], ids=["weights", "fresh"])
+def test_fast_workers_take_over_the_samples_of_a_straggler(tmp_path, fields):
     samples, epochs = 4800, 4
     with ScriptCluster(3) as cluster:
         cluster.submit(
@@ -172,6 +175,7 @@ def test_fast_workers_take_over_the_samples_of_a_straggler(tmp_path):
                 "--norm",
             ),
             3,
+            **fields,
         )
         status = cluster.outcome("job")
     assert "NoWait" in [event["reason"] for event in status["events"]], status["events"]
@@ -203,13 +207,15 @@ def test_averages_inside_the_loop_keep_a_job_with_a_straggler_in_lock_step(tmp_p
     assert means == [pytest.approx(means[0])] * 3
 
 
-@pytest.mark.parametrize("algorithm", ["gossip-grad", "allreduce"])
+@pytest.mark.parametrize(
+    "fields", [{}, FRESH, {"exchange__algorithm": "allreduce"}], ids=["gossip-grad", "fresh", "allreduce"]
+)
 @pytest.mark.long
-def test_a_kill_and_a_join_leave_no_sample_unread(tmp_path, algorithm):
+def test_a_kill_and_a_join_leave_no_sample_unread(tmp_path, fields):
     samples, epochs = 4800, 4
     with ScriptCluster(3) as cluster:
         command = witness(tmp_path, "--samples", samples, "--epochs", epochs, "--loaders", 1, "--sleep", 0.02)
-        cluster.submit("job", command, 3, exchange__algorithm=algorithm, exchange__adaptive_deadline="false")
+        cluster.submit("job", command, 3, exchange__adaptive_deadline="false", **fields)
         cluster.wait_for_step("job", 120)
         assert Page(cluster.workers[0]).total("gossipgrad_script_value") > 0
         cluster.process_of["w1"].kill()

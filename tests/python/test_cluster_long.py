@@ -11,7 +11,7 @@ import time
 import pytest
 import test_groups
 from script_cluster import ScriptCluster, finals, unread, wait_for, witness
-from test_cluster import local_run
+from test_cluster import FRESH, local_run
 from test_mirror import DILOCO, copies_for_the_same_bits
 
 pytestmark = pytest.mark.long
@@ -27,6 +27,9 @@ pytestmark = pytest.mark.long
         {"exchange__algorithm": "none"},
         {"exchange__payload": "gradients", "exchange__average_every": 8},
         {"exchange__overlap": "layerwise", "exchange__encoding": "bf16"},
+        FRESH,
+        {**FRESH, "exchange__fragments": 2},
+        {**FRESH, "exchange__overlap": "step"},
         {"exchange__payload": "gradients", "exchange__average_every": 8, "exchange__encoding": "topk"},
     ],
     ids=lambda fields: "-".join(map(str, fields.values())),
@@ -113,6 +116,9 @@ def inject_until_over(cluster, draw, injected):
         time.sleep(draw.uniform(0.3, 1.2))
 
 
+FAULTED = [FRESH, *({"exchange__algorithm": name} for name in ("sign-mean", "gossip-grad", "allreduce", "local-sgd"))]
+
+
 @pytest.mark.early
 def test_jobs_survive_faults_with_every_sample_read(tmp_path):
     draw = random.Random(int(os.environ.get("GG_SEED", "1")))
@@ -122,7 +128,7 @@ def test_jobs_survive_faults_with_every_sample_read(tmp_path):
         if injected.total() >= wanted:
             break
         out = tmp_path / str(number)
-        fields = {"exchange__algorithm": ("sign-mean", "gossip-grad", "allreduce", "local-sgd")[number % 4]}
+        fields = dict(FAULTED[number % len(FAULTED)])
         if number % 3 == 2:
             fields["checkpoint__folder"] = out
         with ScriptCluster(4) as cluster:

@@ -137,12 +137,14 @@ def test_other_optimizers_and_seldom_mixing_are_left_alone():
 )
 def test_the_simulation_ends_with_the_model_of_real_workers(tmp_path, algorithm, workers, partners):
     lock_step = {"exchange__rotate": "false", "exchange__adaptive_deadline": "false", "exchange__deadline_seconds": 60}
-    fields = {**lock_step, "exchange__partners": partners} if algorithm == "gossip-grad" else {}
+    fields = {**lock_step, "exchange__partners": partners, "exchange__encoding": "fp32"}
+    fields = fields if algorithm == "gossip-grad" else {}
     output = tmp_path / "model.safetensors"
     command = [sys.executable, simulated.__file__]
     local_run(workers, command, exchange__algorithm=algorithm, model__output=output, **fields)
     training = simulation.Training(simulated.Model(), simulated.adam, simulated.batch, simulated.RATES, max_norm=1)
-    exchange = simulation.Exchange(workers, all_reduce=algorithm == "allreduce", rotate=False, partners=partners)
+    settings = {"all_reduce": algorithm == "allreduce", "rotate": False, "partners": partners, "int8": False}
+    exchange = simulation.Exchange(workers, **settings)
     simulation.train(training, exchange)
     torch.testing.assert_close(load_file(output), training.model.state_dict(), atol=1e-4, rtol=0)
 

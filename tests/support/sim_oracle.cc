@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tests/support/sim_oracle.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -27,6 +28,7 @@ SimOracle::SimOracle(const SimModel& model, const ExchangeSpec& spec, int size,
       momentum_too_(spec.payload == "weights-momentum"),
       step_overlap_(spec.overlap == "step"),
       halved_(halved),
+      partners_(static_cast<uint64_t>(std::max<int64_t>(1, spec.partners))),
       size_(size),
       offsets_(std::move(offsets)),
       schedule_([&] {
@@ -126,8 +128,11 @@ void SimOracle::Step(uint64_t step) {
   }
   Apply(g, step);
   if (!gradients_ && !step_overlap_) {
-    w_ = PulledTowardsPartner(w_, w_, step);
-    if (momentum_too_) v_ = PulledTowardsPartner(v_, v_, step);
+    // A job's first step has one partner.
+    for (uint64_t hop = 0; hop < (step == 0 ? 1 : partners_); ++hop) {
+      w_ = PulledTowardsPartner(w_, w_, step * partners_ + hop);
+      if (momentum_too_) v_ = PulledTowardsPartner(v_, v_, step * partners_ + hop);
+    }
   }
 }
 

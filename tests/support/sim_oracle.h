@@ -51,6 +51,7 @@ class SimOracle {
 
   const SimModel model_;
   const bool gradients_, momentum_too_, step_overlap_, halved_;
+  const uint64_t partners_;  // Only weights that are not a step old may have several.
   const int size_;
   const std::vector<size_t> offsets_;
   std::unique_ptr<PartnerSchedule> schedule_;

@@ -64,18 +64,21 @@ class EngineStepper final : public Stepper {
 
   absl::Status Build() {
     const uint64_t updates = view_.standing.has_value() ? view_.standing->updates : 0;
-    GG_ASSIGN_OR_RETURN(updater_, Updater::Create({.spec = view_.spec,
-                                                   .plan = c_.plan,
-                                                   .size = view_.size,
-                                                   .device = parts_.device,
-                                                   .network = parts_.network,
-                                                   .stream = c_.update_stream,
-                                                   .metrics = view_.metrics,
-                                                   .phases = c_.phases,
-                                                   .numbers = c_.numbers,
-                                                   .keep_state = updates > 0,
-                                                   .updates = updates,
-                                                   .loss_scale = c_.state->loss_scale}));
+    GG_ASSIGN_OR_RETURN(
+        updater_,
+        Updater::Create({.spec = view_.spec,
+                         .plan = c_.plan,
+                         .size = view_.size,
+                         .device = parts_.device,
+                         .network = parts_.network,
+                         .stream = c_.update_stream,
+                         .metrics = view_.metrics,
+                         .phases = c_.phases,
+                         .numbers = c_.numbers,
+                         .keep_state = updates > 0,
+                         .updates = updates,
+                         .loss_scale = c_.state->loss_scale,
+                         .workers_to_match = WorkersToMatch(view_.exchange, view_.size)}));
     GG_ASSIGN_OR_RETURN(feed_, SampleFeed::Create(FeedOptions()));
     loop_.emplace(
         StepLoopParts{.network = parts_.network,

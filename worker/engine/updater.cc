@@ -22,12 +22,11 @@ absl::Status Updater::Build() {
   Device& device = *parts_.device;
   Network& network = *parts_.network;
   const bool scaled = spec.train.precision == "fp16";
-  GG_ASSIGN_OR_RETURN(
-      optimizer_, MakeOptimizer(spec.optimizer, device, *parts_.stream, network.arena(),
-                                {.skip_zero_gradients = scaled,
-                                 .keep_state = parts_.keep_state,
-                                 .workers = WorkersToMatch(
-                                     parts_.size, PlanOf(spec.exchange, parts_.size).mix_steps)}));
+  GG_ASSIGN_OR_RETURN(optimizer_,
+                      MakeOptimizer(spec.optimizer, device, *parts_.stream, network.arena(),
+                                    {.skip_zero_gradients = scaled,
+                                     .keep_state = parts_.keep_state,
+                                     .workers = parts_.workers_to_match}));
   if (spec.optimizer.clip_norm > 0 || spec.optimizer.clip_value > 0) {
     GG_ASSIGN_OR_RETURN(const auto ranges, RangesOfParameters(spec.optimizer, network.arena()));
     clip_ = std::make_unique<GradientClip>(spec.optimizer, device, network.stream(),

@@ -40,8 +40,9 @@ struct UpdaterParts {
   const StepNumbers* numbers = nullptr;
   // The optimizer's state is that of an earlier view.
   bool keep_state = false;
-  uint64_t updates = 0;  // that it has seen before this view
-  float loss_scale = 0;  // to begin with, in fp16; 0: the job's
+  uint64_t updates = 0;         // that it has seen before this view
+  float loss_scale = 0;         // to begin with, in fp16; 0: the job's
+  double workers_to_match = 1;  // as OptimizerOptions::workers
 };
 
 class Updater {

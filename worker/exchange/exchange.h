@@ -20,6 +20,7 @@
 #define GOSSIPGRAD_WORKER_EXCHANGE_EXCHANGE_H_
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -37,12 +38,15 @@
 #include "core/spec/job_spec.h"
 #include "kernels/device.h"
 #include "worker/arena/param_arena.h"
+#include "worker/exchange/messaging/fragments.h"
 #include "worker/transport/transport.h"
 
 namespace gg {
 
 class FragmentCodec;
 class SignReplica;
+enum class CodecUse;
+struct Parcel;
 
 // Whom a step's exchange was with, in which round of the schedule (rounds.h).
 struct Meeting {
@@ -104,8 +108,10 @@ struct ExchangeContext {
   std::vector<int64_t> shares;  // as in ExchangeTuning
   // Of sign-mean, from the view before. Null: a new one is made on the host.
   std::shared_ptr<SignReplica> sign_replica;
-  // If set, gossip-grad mixes the weights through it, and not in the arena.
-  std::shared_ptr<FragmentCodec> codec;
+  // If set, gossip-grad mixes the replica through the codecs that it makes, and not in the arena.
+  std::function<absl::StatusOr<std::shared_ptr<FragmentCodec>>(const std::vector<Parcel>&,
+                                                               CodecUse)>
+      make_codec;
   // Applies the optimizer to one block with the rate of `step`, which may be the step before the
   // current one: with gradients exchanged layer by layer, the update waits for the partner until
   // the block is next needed.
@@ -121,6 +127,8 @@ struct ExchangeContext {
   absl::AnyInvocable<void(const PartnerIncident&)> on_incident;
 
   ExchangePlan plan() const { return PlanOf(spec, size); }
+  // A copy for a second strategy on the same replica, which does not drive the optimizer.
+  ExchangeContext WithoutCallbacks() const;
 };
 
 // How an algorithm in lock step keeps idle or absent workers from holding up the others
@@ -142,6 +150,24 @@ class StragglerControl {
   // BeginStep on. For workers that must keep pace with each other.
   virtual uint64_t skipped_rounds() const { return 0; }
   virtual void SkipRounds(uint64_t /*at_least*/) {}
+};
+
+// Lets the owner of a replica that is one block, as a script's is, wait for each part only when it
+// needs it. The calls take the place of BlockNeeded, and come in this order on all members.
+// GradientReady makes up for those that are missing.
+class StepMixing {
+ public:
+  virtual ~StepMixing() = default;
+
+  virtual const std::vector<Fragment>& buckets() const = 0;
+  // After BeginStep: whether anything is left to mix.
+  virtual bool IsOpen() const = 0;
+  // Mixes the weights of one bucket. Buckets ascend.
+  virtual absl::Status WeightsNeeded(int bucket) = 0;
+  // Waits for the momentum of all partners but the last, so that it can travel to that one.
+  virtual absl::Status PassOnMomentum() = 0;
+  // Before the update.
+  virtual absl::Status MomentumNeeded() = 0;
 };
 
 // What of a replica is up to date, where the members have split the model among them.
@@ -193,6 +219,9 @@ class ExchangeStrategy {
 
   // Lives as long as this strategy. May be called from any thread.
   virtual StragglerControl& stragglers() { return no_stragglers_; }
+
+  // Null unless the strategy mixes a replica of one block during the step. Lives as long as it.
+  virtual StepMixing* step_mixing() { return nullptr; }
 
  private:
   StragglerControl no_stragglers_;

@@ -8,8 +8,10 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "core/rotation_mark.h"
 #include "core/schedule/schedule.h"
 #include "core/spec/exchange/algorithms.h"
+#include "core/spec/exchange/defaults.h"
 #include "core/spec/exchange_use.h"
 #include "core/status.h"
 #include "kernels/gpu_uuid.h"
@@ -45,6 +47,7 @@ std::string TuningText(const ExchangeTuning& tuning) {
   std::vector<std::string> words;
   if (tuning.no_wait()) words.push_back("shares=" + absl::StrJoin(tuning.shares, ","));
   if (!tuning.algorithm.empty()) words.push_back("algorithm=" + tuning.algorithm);
+  if (!tuning.payload.empty()) words.push_back("payload=" + tuning.payload);
   if (!tuning.overlap.empty()) words.push_back("overlap=" + tuning.overlap);
   if (!tuning.encoding.empty()) words.push_back("encoding=" + tuning.encoding);
   if (tuning.fragments > 0) words.push_back(absl::StrCat("fragments=", tuning.fragments));
@@ -292,8 +295,10 @@ JobRun::Next JobRun::Rendezvous() {
   absl::StatusOr<Standing> all = membership_.Rendezvous(own, workload_->samples(), timeout);
   carried_->standing.epoch = own.epoch;
   if (!all.ok()) return broken(all.status());
+  const JobSpec wanted =
+      TunedForView(spec_, tuning_, here().view.size(), AllMixMomentum(here().view));
   const absl::Status compared = workload_->CompareMembers(
-      *all, Tuned(spec_, tuning_).exchange,
+      *all, wanted.exchange,
       [&](std::vector<uint64_t>& traits) { return membership_.KeepCommon(traits, timeout); });
   if (!compared.ok()) return broken(compared);
   if (workload_->facts().starts_unequal && all->epoch == 0 &&
@@ -528,6 +533,7 @@ void JobRun::ReportPrepared(const View& view) {
   prepared.mutable_traits()->insert(facts.traits.begin(), facts.traits.end());
   prepared.set_device(facts.device);
   prepared.set_rounds(facts.rounds);
+  prepared.set_mixes_momentum(facts.mixes_momentum);
   prepared.set_transport(transport_);
   parts_.log->Info("job prepared",
                    {{"job", job_id_},

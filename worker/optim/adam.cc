@@ -44,11 +44,6 @@ absl::StatusOr<std::unique_ptr<Optimizer>> Make(RuleParts parts, bool decoupled_
 
 }  // namespace
 
-double WorkersToMatch(int workers, double mix_steps) {
-  constexpr double kMaxDrift = 8;  // workers times mix_steps, beyond which larger steps do harm
-  return mix_steps > 0 ? std::clamp<double>(kMaxDrift / mix_steps, 1, workers) : 1;
-}
-
 absl::StatusOr<std::unique_ptr<Optimizer>> MakeAdam(RuleParts parts) {
   return Make(std::move(parts), /*decoupled_decay=*/false);
 }

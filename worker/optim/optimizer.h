@@ -27,9 +27,6 @@ struct OptimizerOptions {
   double workers = 1;  // whose all-reduce adam and adamw match in step size: WorkersToMatch
 };
 
-// `mix_steps` as in ExchangePlan. The Python package has the same rule. docs/design.md#adam.
-double WorkersToMatch(int workers, double mix_steps);
-
 class Optimizer {
  public:
   virtual ~Optimizer() = default;

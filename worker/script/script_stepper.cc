@@ -54,7 +54,7 @@ class ScriptStepper final : public Stepper {
   }
 
   ~ScriptStepper() override {
-    if (codec_ != nullptr) codec_->Close();
+    for (const std::shared_ptr<ScriptCodec>& codec : codecs_) codec->Close();
   }
 
   absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeStrategy(
@@ -62,7 +62,7 @@ class ScriptStepper final : public Stepper {
     exchange.update = [this](BlockIndex, uint64_t) { return Update(); };
     const ExchangeSpec& spec = view_.spec.exchange;
     const bool is_coded = CodedBits(exchange.spec.encoding) > 0;
-    if (shared_.alone() || !(shared_.parts.all_encode || is_coded))
+    if (shared_.alone() || !(shared_.parts.all_encode || is_coded || sends_momentum()))
       return MakeExchange(std::move(exchange));
     if (shared_.equal_replicas()) {
       const size_t floats = shared_.declared.scratch_offset;
@@ -74,8 +74,10 @@ class ScriptStepper final : public Stepper {
       return made;
     }
     if (GossipsThroughSlots(spec)) {
-      exchange.codec = codec_ = std::make_shared<ScriptCodec>(
-          *shared_.parts.device, script_, exchange.seed, !shared_.no_wait() && spec.period <= 1);
+      exchange.make_codec = [this, seed = exchange.seed](const std::vector<Parcel>& parcels,
+                                                         CodecUse use) {
+        return MakeCodec(parcels, use, seed);
+      };
     }
     return MakeExchange(std::move(exchange));
   }
@@ -182,6 +184,22 @@ class ScriptStepper final : public Stepper {
  private:
   using Place = ScriptView::Place;
 
+  bool sends_momentum() const { return view_.exchange.payload == Payload::kWeightsAndMomentum; }
+
+  absl::StatusOr<std::shared_ptr<FragmentCodec>> MakeCodec(const std::vector<Parcel>& parcels,
+                                                           CodecUse use, uint64_t seed) {
+    const ExchangeSpec& spec = view_.spec.exchange;
+    const ScriptCodec::Options options = {
+        .number = codecs_.size(),
+        .seed = seed,
+        .encoding = spec.encoding,
+        .use = use,
+        .is_awaited = use != CodecUse::kRequests && spec.period <= 1};
+    GG_ASSIGN_OR_RETURN(auto codec,
+                        ScriptCodec::Create(*shared_.parts.device, script_, parcels, options));
+    return codecs_.emplace_back(std::move(codec));
+  }
+
   // Whether the job may continue after it, so that the script must get to the end of its step.
   bool IsAbandoned(const absl::Status& why) const {
     return context_.may_finish().ok() && !absl::IsFailedPrecondition(why);
@@ -190,6 +208,12 @@ class ScriptStepper final : public Stepper {
   void Enter() {
     if (shared_.alone()) return;
     shared_.gossip->Start();
+    if (shared_.parts.forgoes_momentum && !shared_.declared.momentum_obstacle.empty()) {
+      shared_.Warn(
+          absl::StrCat("the workers exchange only their weights, which takes more bytes "
+                       "for the same quality: ",
+                       shared_.declared.momentum_obstacle));
+    }
     if (shared_.declared.steps > 0 && !shared_.declared.gaps && !view_.spec.script.step_gaps) {
       collectives_.AskForLockStep(
           "job.steps() gives every worker each number, so the job stays in lock step and waits for "
@@ -245,7 +269,11 @@ class ScriptStepper final : public Stepper {
     GG_RETURN_IF_ERROR(collectives_.Feed(
         step, shared_.in_lock_step() || (shared_.declared.rounds && !shared_.history.in_round)));
     GG_RETURN_IF_ERROR(exchanging([&] { return exchange.BeginStep(number); }));
-    GG_RETURN_IF_ERROR(exchanging([&] { return exchange.BlockNeeded(0); }));
+    StepMixing* const mixing = exchange.step_mixing();
+    shared_.mixing = mixing != nullptr && mixing->IsOpen() ? mixing : nullptr;
+    if (shared_.mixing == nullptr) {
+      GG_RETURN_IF_ERROR(exchanging([&] { return exchange.BlockNeeded(0); }));
+    }
     // sgp scales the weights around their update. The script never sees that: its update is taken
     // back, and applied again at the right moment.
     const Flat weights = shared_.parts.arena->weights();
@@ -266,6 +294,7 @@ class ScriptStepper final : public Stepper {
     } else {
       GG_RETURN_IF_ERROR(AwaitEndOfStep());
     }
+    shared_.mixing = nullptr;
     GG_RETURN_IF_ERROR(MakeCurrent(*shared_.parts.device, {}, weights.first(delta_.size())));
     for (size_t i = 0; i < delta_.size(); ++i) {
       const float before = delta_[i];
@@ -296,6 +325,12 @@ class ScriptStepper final : public Stepper {
   ScriptFrame StepAnswer() {
     const bool deals = shared_.declared.steps == 0 && reader_.first_of_epoch();
     const uint64_t begin = context_.plan.BeginOf(reader_.epoch());
+    std::vector<size_t> bucket_ends;
+    if (shared_.mixing != nullptr) {
+      for (const Fragment& bucket : shared_.mixing->buckets()) {
+        bucket_ends.push_back(bucket.offset + bucket.count);
+      }
+    }
     return {"step",
             {{"step", reader_.step()},
              {"epoch", reader_.epoch()},
@@ -309,6 +344,8 @@ class ScriptStepper final : public Stepper {
              {"view", view_.number},
              {"no_wait", shared_.no_wait()},
              {"mix_steps", view_.exchange.mix_steps},
+             {"matched_workers", WorkersToMatch(view_.exchange, view_.size)},
+             {"bucket_ends", bucket_ends},
              {"bucket", buckets_ == nullptr ? 0 : buckets_->bucket_floats()},
              {"deal", deals}},
             deals ? reader_.ShardBytes() : ""};
@@ -406,7 +443,7 @@ class ScriptStepper final : public Stepper {
   ScriptCollectives collectives_{shared_};
   EarlyStop stop_{shared_};
   std::optional<RoundEnd> round_end_;  // if the script has rounds
-  std::shared_ptr<ScriptCodec> codec_;
+  std::vector<std::shared_ptr<ScriptCodec>> codecs_;
   BucketedAllReduce* buckets_ = nullptr;  // the exchange, if it is that
   std::vector<float> delta_;              // sgp: the script's update
   bool warned_ = false;

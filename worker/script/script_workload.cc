@@ -115,7 +115,7 @@ class ScriptWorkload final : public Workload {
     GG_RETURN_IF_ERROR(session_.Answer({"opened", std::move(shared.layout)}, shared.memory.get()));
     for (;;) {
       GG_RETURN_IF_ERROR(session_.Await(options_.may_continue));
-      if (session_.parked_in(ScriptRequest::kUpdate))
+      if (session_.parked_in(ScriptRequest::kUpdate) || session_.parked_in(ScriptRequest::kMix))
         return ProtocolViolation("it sent an update before a step");
       if (session_.parked_in(ScriptRequest::kNext) || session_.parked_in(ScriptRequest::kFinish))
         return absl::OkStatus();
@@ -155,7 +155,8 @@ class ScriptWorkload final : public Workload {
         .training = training_,
         .traits = declared_.description.traits,
         .device = declared_.description.device,
-        .rounds = declared_.rounds};
+        .rounds = declared_.rounds,
+        .mixes_momentum = declared_.momentum != 0};
   }
 
   absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const override {
@@ -190,7 +191,8 @@ class ScriptWorkload final : public Workload {
                               .arena = arena_.get(),
                               .replica = replica_.get(),
                               .all_encode = all_encode_,
-                              .exact_gradients = exact_gradients_},
+                              .exact_gradients = exact_gradients_,
+                              .forgoes_momentum = wants_momentum_ && !all_mix_momentum_},
                              context);
   }
 
@@ -209,7 +211,10 @@ class ScriptWorkload final : public Workload {
                                                   : 0);
     const bool is_coded = CodedBits(exchange.encoding) > 0;
     if (is_coded) traits.push_back(StableHash(absl::StrJoin(declared_.exact_gradients, " ")));
+    wants_momentum_ = PlanOf(exchange).payload == Payload::kWeightsAndMomentum;
+    if (wants_momentum_) traits.push_back(declared_.momentum);
     GG_RETURN_IF_ERROR(keep_common(traits));
+    all_mix_momentum_ = wants_momentum_ && traits.back() != 0;
     // Hooks that only some members have are a logger's.
     exact_gradients_ = is_coded && traits.back() != 0 ? declared_.exact_gradients : std::set<int>();
     const bool keep_signs = signs && traits[0] != 0 && traits[2] != 0;
@@ -218,6 +223,8 @@ class ScriptWorkload final : public Workload {
     all_equal_ = traits[1] != 0;
     return absl::OkStatus();
   }
+
+  bool MembersMixMomentum() const override { return all_mix_momentum_; }
 
   absl::StatusOr<std::unique_ptr<SignReplica>> MakeSignReplica() override {
     if (!all_keep_signs_) return Workload::MakeSignReplica();
@@ -399,6 +406,7 @@ class ScriptWorkload final : public Workload {
   std::unique_ptr<ScriptReplica> replica_;
   // Of the members, at the last rendezvous.
   bool all_encode_ = false, all_equal_ = false, all_keep_signs_ = false;
+  bool wants_momentum_ = false, all_mix_momentum_ = false;
   std::set<int> exact_gradients_;
 };
 

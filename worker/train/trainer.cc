@@ -9,6 +9,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/rng.h"
+#include "core/rotation_mark.h"
+#include "core/spec/exchange/defaults.h"
 #include "core/spec/exchange/plan.h"
 #include "core/status.h"
 #include "worker/exchange/schedule_of.h"
@@ -65,7 +67,9 @@ bool IsMembershipChange(const absl::Status& status) {
 absl::StatusOr<std::unique_ptr<Trainer>> Trainer::Make(TrainerContext context) {
   ViewContext& view = context.view;
   GG_RETURN_IF_ERROR(CheckShares(view));
-  view.spec = Tuned(std::move(view.spec), view.tuning);
+  const bool all_mix_momentum = view.group != nullptr && AllMixMomentum(view.group->view()) &&
+                                context.workload->MembersMixMomentum();
+  view.spec = TunedForView(std::move(view.spec), view.tuning, view.size, all_mix_momentum);
   std::string note;
   if (view.standing.has_value()) {
     GG_RETURN_IF_ERROR(view.standing->CheckFor(view.size));
@@ -83,6 +87,10 @@ absl::StatusOr<std::unique_ptr<Trainer>> Trainer::Make(TrainerContext context) {
   }
   GG_ASSIGN_OR_RETURN(view.exchange, ResolveExchange(view.spec, view.tuning, view.size,
                                                      context.workload->arena().size()));
+  if (view.tuning.no_wait()) {
+    if (!all_mix_momentum) view.exchange.fresh_workers = 0;
+    view.exchange = OutOfLockStep(view.exchange, view.tuning.shares, view.rank);
+  }
   view.spec.exchange.fragments = view.exchange.fragments;
   GG_ASSIGN_OR_RETURN(TrainingPlan plan, context.workload->Plan(view.batches));
   plan.note = std::move(note);
@@ -359,8 +367,7 @@ absl::Status Trainer::KeepStartWeights() {
   Workload& workload = *c_.workload;
   const double rate = probe_.has_value() ? probe_->estimate().bytes_per_second : 0;
   const bool is_slow = rate > 0 && rate < kSlowLinkBytesPerSecond;
-  const bool may_change =
-      workload.sign_replica == nullptr && view_.spec.exchange.tune_except.empty();
+  const bool may_change = workload.sign_replica == nullptr && FixesOnlyPayload(view_.spec.exchange);
   if (!is_slow || !may_change ||
       !HostHasRoomForSigns(workload.arena(), view_.size, kStartSpareBytes))
     return absl::OkStatus();

@@ -157,6 +157,7 @@ struct WorkloadFacts {
   std::map<std::string, std::string> traits = {};
   std::string device = {};
   bool rounds = false;
+  bool mixes_momentum = true;  // gossip can reach the momentum of its optimizer
 };
 
 class Workload {
@@ -184,6 +185,8 @@ class Workload {
                                       const KeepCommon& /*keep_common*/) {
     return absl::OkStatus();
   }
+  // Whether the members, as CompareMembers has last found them, can mix each other's momentum.
+  virtual bool MembersMixMomentum() const { return true; }
   // What a joining worker needs beside the arena.
   virtual ExtraState extra_state() { return {}; }
 

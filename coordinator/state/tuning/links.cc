@@ -12,6 +12,7 @@
 #include "absl/strings/string_view.h"
 #include "coordinator/state/tuning/price.h"
 #include "core/spec/exchange/coded.h"
+#include "core/spec/exchange/defaults.h"
 #include "core/spec/exchange/plan.h"
 #include "core/spec/exchange/sign_owner.h"
 #include "core/spec/exchange/signs.h"
@@ -42,6 +43,9 @@ constexpr double kRingRoundTripSteps = 0.5;
 // The values of fragments and of period that are tried.
 constexpr int64_t kDivisors[] = {2, 3, 4, 6, 8, 12, 16, 24, 32, 48, 64};
 constexpr int64_t kMaxTunedPartners = 4;
+// A job with defaults keeps within these, and within this part of a ring all-reduce's bytes in fp32.
+constexpr int64_t kMaxPartnersWithDefaults = 2;
+constexpr double kMaxRingShare = 0.6;
 // Probes read low on busy machines, and the slowest of many reads lowest. So the default partners
 // are given up only for a gain beyond that error.
 constexpr double kFewerPartnersGain = 1.1;
@@ -74,26 +78,13 @@ double BytesPerValue(const ExchangeSpec& exchange, const LinkFacts& link) {
   return link.parameter_bytes;
 }
 
-ExchangeSpec WithSettings(ExchangeSpec exchange, const ExchangeTuning& settings, bool no_wait) {
-  if (!settings.algorithm.empty()) exchange.algorithm = settings.algorithm;
-  if (!settings.overlap.empty()) exchange.overlap = settings.overlap;
-  if (!settings.encoding.empty()) exchange.encoding = settings.encoding;
-  if (settings.fragments > 0) exchange.fragments = settings.fragments;
-  if (settings.period > 0) exchange.period = settings.period;
-  if (settings.partners > 0) exchange.partners = settings.partners;
-  if (no_wait) exchange.partners = 1;
-  return exchange;
-}
-
 // The fields that the user has left to the coordinator.
 struct FreeFields {
   bool overlap, encoding, fragments, period, partners;
 };
 
 FreeFields FreeFieldsOf(const ExchangeSpec& exchange) {
-  const auto free = [&](absl::string_view field) {
-    return std::ranges::count(exchange.tune_except, field) == 0;
-  };
+  const auto free = [&](absl::string_view field) { return !IsFixed(exchange, field); };
   return {free("overlap"), free("encoding") && exchange.encoding == "fp32",
           free("fragments") && exchange.fragments == 1, free("period") && exchange.period <= 1,
           free("overlap") && exchange.partners == 0};
@@ -115,6 +106,7 @@ struct Timing {
   ExchangePlan plan;
   double transfer = 0, latency = 0;  // with each partner
   double first_wait = 0, later_waits = 0;
+  double fresh_waits = 0;  // for all partners, in place of the two above
 };
 
 Timing TimingOf(const ExchangeSpec& exchange, const LinkFacts& link) {
@@ -125,6 +117,14 @@ Timing TimingOf(const ExchangeSpec& exchange, const LinkFacts& link) {
   t.latency = kLockStepRoundTrips * link.round_trip_seconds / t.plan.steps_per_exchange;
   const double whole = t.transfer + t.latency + OwnerSeconds(t.plan, link);
   const double step = link.step_seconds;
+  if (t.plan.fresh_workers > 0 && t.plan.overlap == OverlapMode::kLayerwise) {
+    // The weights, which are half of the bytes, hide behind the forward pass, and the momentum
+    // behind the rest of the step. Nothing hides the way of the first bucket.
+    const double transfer = partners * t.transfer;
+    t.fresh_waits = partners * t.latency + std::max({0.0, transfer / 2 - kBoundStepShare * step,
+                                                     transfer - TransferShare(link) * step});
+    return t;
+  }
   t.later_waits = (partners - 1) * whole;
   if (t.plan.overlap == OverlapMode::kNone) {
     t.first_wait = whole;
@@ -150,7 +150,7 @@ bool SuitsNoWait(const ExchangeSpec& exchange, const LinkFacts& link) {
 // Whether the job has said nothing that only gossip could honour.
 bool MayBecomeSignMean(const ExchangeSpec& exchange) {
   const FreeFields free = FreeFieldsOf(exchange);
-  return exchange.tune_except.empty() && free.encoding && free.fragments && free.period &&
+  return FixesOnlyPayload(exchange) && free.encoding && free.fragments && free.period &&
          free.partners && exchange.overlap != "none" && exchange.payload == "weights" &&
          exchange.schedule == ExchangeSpec().schedule && exchange.rotate &&
          exchange.average_every == 0 && exchange.staleness_bound == 0;
@@ -165,7 +165,7 @@ std::vector<ViewTuning> SignCandidates(const ExchangeSpec& exchange, const std::
   return all;
 }
 
-// The spec's own settings first.
+// Variations of the spec's own settings, which come first. `link` has no defaults.
 std::vector<ViewTuning> GossipCandidates(const JobSpec& spec, const LinkFacts& link) {
   const FreeFields free = FreeFieldsOf(spec.exchange);
   std::vector<ViewTuning> all(1);
@@ -202,15 +202,42 @@ std::vector<ViewTuning> GossipCandidates(const JobSpec& spec, const LinkFacts& l
   if (!free.overlap || spec.exchange.partners > 1 || !MayStopWaiting(spec)) return all;
   for (const ViewTuning& tuning : std::vector(all)) {
     if (tuning.exchange.period == 0 && tuning.exchange.partners == 0 &&
-        SuitsNoWait(WithSettings(spec.exchange, tuning.exchange, /*no_wait=*/true), link))
+        SuitsNoWait(WithSettings(spec.exchange, link, tuning.exchange, /*no_wait=*/true), link))
       all.push_back({tuning.exchange, /*hides_latency=*/true});
+  }
+  return all;
+}
+
+// The defaults first, then cheaper settings with momentum, and then those without it.
+std::vector<ViewTuning> CandidatesWithDefaults(const JobSpec& spec, const LinkFacts& link) {
+  std::vector<ViewTuning> all(1);
+  const FreeFields free = FreeFieldsOf(spec.exchange);
+  const int64_t one_partner = free.partners ? 1 : 0;
+  if (link.defaults.partners > 1) all.push_back({{.partners = 1}});
+  if (free.overlap) all.push_back({{.overlap = "step", .partners = one_partner}});
+
+  LinkFacts plain = link;
+  plain.defaults = {};
+  const double ring_bytes = 2.0 * sizeof(float) * (link.workers - 1) / link.workers;
+  for (ViewTuning& tuning : GossipCandidates(spec, plain)) {
+    tuning.exchange.payload = spec.exchange.payload;
+    const ExchangeSpec tuned =
+        WithSettings(spec.exchange, link, tuning.exchange, tuning.hides_latency);
+    const ExchangePlan plan = PlanOf(tuned, link.workers);
+    const double bytes =
+        BytesPerValue(tuned, link) * plan.models_per_exchange / plan.steps_per_exchange;
+    if (free.partners && plan.partners > kMaxPartnersWithDefaults) continue;
+    if (free.encoding && bytes > kMaxRingShare * ring_bytes) continue;
+    all.push_back(std::move(tuning));
   }
   return all;
 }
 
 std::vector<ViewTuning> Candidates(const JobSpec& spec, const LinkFacts& link) {
   if (AlgorithmOf(spec.exchange.algorithm).sends_signs) return SignCandidates(spec.exchange, "");
-  std::vector<ViewTuning> all = GossipCandidates(spec, link);
+  std::vector<ViewTuning> all = link.defaults == ExchangeTuning()
+                                    ? GossipCandidates(spec, link)
+                                    : CandidatesWithDefaults(spec, link);
   if (link.signs_seconds > 0 && MayBecomeSignMean(spec.exchange)) {
     const std::string name(std::ranges::find(Algorithms(), true, &Algorithm::sends_signs)->name);
     std::ranges::move(SignCandidates(spec.exchange, name), std::back_inserter(all));
@@ -228,7 +255,7 @@ bool RingIsTooCostly(const JobSpec& spec, const LinkFacts& link) {
 // Probes share the link with the exchange and read low. What the job achieves is a lower bound.
 void RaiseToAchieved(const Job& job, LinkFacts& link) {
   const ExchangeSpec present =
-      WithSettings(job.spec.exchange, job.tuning.exchange, job.tuning.exchange.no_wait());
+      WithSettings(job.spec.exchange, link, job.tuning.exchange, job.tuning.exchange.no_wait());
   const double bytes = TransferSeconds(present, link) * link.bytes_per_second;
   const double whole = link.step_seconds + link.wait_seconds;
   link.no_wait = job.tuning.exchange.no_wait();
@@ -242,7 +269,7 @@ void RaiseToAchieved(const Job& job, LinkFacts& link) {
     link.bytes_per_second = std::max(link.bytes_per_second, bytes / sending);
   }
   // The messages of later partners arrive within the wait.
-  if (const Timing t = TimingOf(present, link); link.wait_seconds > 0) {
+  if (const Timing t = TimingOf(present, link); link.wait_seconds > 0 && t.later_waits > 0) {
     link.bytes_per_second *=
         std::max(1.0, static_cast<double>(t.plan.partners - 1) * t.transfer / link.wait_seconds);
   }
@@ -250,8 +277,18 @@ void RaiseToAchieved(const Job& job, LinkFacts& link) {
 
 }  // namespace
 
+ExchangeSpec WithSettings(const ExchangeSpec& exchange, const LinkFacts& link,
+                          const ExchangeTuning& settings, bool no_wait) {
+  JobSpec spec;
+  spec.exchange = exchange;
+  ExchangeSpec tuned = Tuned(std::move(spec), WithDefaults(settings, link.defaults)).exchange;
+  if (no_wait && PlanOf(tuned).fresh_workers == 0) tuned.partners = 1;
+  return tuned;
+}
+
 std::optional<LinkFacts> MeasuredLinks(const Job& job) {
   LinkFacts link;
+  link.defaults = DefaultTuningOf(job);
   const size_t size = job.members.size();
   std::vector<double> steps, waits, signs, rates;
   std::vector<int> threads;
@@ -315,8 +352,9 @@ bool LinkMatters(const ExchangeSpec& exchange, const LinkFacts& link) {
   const double seconds =
       link.round_trip_seconds / 2 / PlanOf(exchange, link.workers).steps_per_exchange +
       TransferSeconds(exchange, link) + link.ring_bytes_per_step / link.bytes_per_second;
+  const Timing t = TimingOf(exchange, link);
   return seconds >= std::max(kBoundSeconds, kBoundStepShare * link.step_seconds) ||
-         TimingOf(exchange, link).later_waits >=
+         t.later_waits + t.fresh_waits >=
              std::max(kBoundSeconds, kBoundPartnersShare * link.step_seconds);
 }
 
@@ -330,7 +368,7 @@ bool IsLinkBound(const ExchangeSpec& exchange, const LinkFacts& link) {
 }
 
 Forecast ForecastOf(const ExchangeSpec& exchange, const LinkFacts& link, const ViewTuning& tuning) {
-  const ExchangeSpec tuned = WithSettings(exchange, tuning.exchange, tuning.hides_latency);
+  const ExchangeSpec tuned = WithSettings(exchange, link, tuning.exchange, tuning.hides_latency);
   double seconds = link.step_seconds, delay_steps = 0;
   if (tuned.encoding != "fp32") seconds *= 1 + kTieCost;
   if (tuned.encoding == "int8")
@@ -348,18 +386,20 @@ Forecast ForecastOf(const ExchangeSpec& exchange, const LinkFacts& link, const V
     const double backlog = std::max(0.0, t.transfer - link.step_seconds) * t.plan.mix_steps;
     delay_steps = (link.round_trip_seconds + backlog) / link.step_seconds;
   } else {
-    seconds += t.first_wait + t.later_waits;
+    seconds += t.first_wait + t.later_waits + t.fresh_waits;
   }
   return {seconds, StepsToLoss(tuned, link.workers, link.total_steps, delay_steps)};
 }
 
 ViewTuning FitToLink(const JobSpec& spec, const LinkFacts& link) {
-  if (!LinkMatters(spec.exchange, link)) return {};
+  const ExchangeSpec own = WithSettings(spec.exchange, link);
+  if (!LinkMatters(own, link)) return {};
   ViewTuning best;
   double least = ForecastOf(spec.exchange, link, best).time_to_loss();
-  const int64_t partners = PlanOf(spec.exchange, link.workers).partners;
+  const int64_t partners = PlanOf(own, link.workers).partners;
   for (const ViewTuning& tuning : Candidates(spec, link)) {
-    const ExchangeSpec tuned = WithSettings(spec.exchange, tuning.exchange, tuning.hides_latency);
+    const ExchangeSpec tuned =
+        WithSettings(spec.exchange, link, tuning.exchange, tuning.hides_latency);
     double time = ForecastOf(spec.exchange, link, tuning).time_to_loss();
     if (PlanOf(tuned, link.workers).partners < partners) time *= kFewerPartnersGain;
     if (time >= least) continue;

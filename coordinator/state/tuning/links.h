@@ -23,15 +23,21 @@ struct LinkFacts {
   int workers = 0;
   double total_steps = 0;
   bool no_wait = false;
-  bool keeps_up = false;     // the link carries the present exchange in time
-  double signs_seconds = 0;  // that sign-mean adds to a step; 0: some member cannot run it
-  int owner_cpus = 1;        // Every member has so many for its answers in sign-mean.
+  bool keeps_up = false;         // the link carries the present exchange in time
+  double signs_seconds = 0;      // that sign-mean adds to a step; 0: some member cannot run it
+  int owner_cpus = 1;            // Every member has so many for its answers in sign-mean.
+  ExchangeTuning defaults = {};  // They fill each tuning (core/spec/exchange/defaults.h).
 };
 
 // Empty until enough members have measured their link. Either every member has measured steps, or
 // all have reported only their first step, whose time is an upper bound.
 std::optional<LinkFacts> MeasuredLinks(const Job& job);
 
+// The exchange as a view with these settings runs it.
+ExchangeSpec WithSettings(const ExchangeSpec& exchange, const LinkFacts& link,
+                          const ExchangeTuning& settings = {}, bool no_wait = false);
+
+// These three take a result of WithSettings.
 // The time in which the link carries the bytes that `exchange` sends per step.
 double TransferSeconds(const ExchangeSpec& exchange, const LinkFacts& link);
 // Whether the link is slow enough to explain waiting, with `exchange` and the sample ring.

@@ -78,7 +78,9 @@ std::string Remedy(const Job& job, const LinkFacts& link, const std::string& obs
 
 std::string NoWaitMessage(const Job& job, Rank straggler, const std::vector<int64_t>& shares) {
   return absl::StrCat(
-      Describe(job, straggler), " is slow, so workers no longer wait for each other and take ",
+      Describe(job, straggler),
+      HasFreshPartners(job) ? " is slow, so the others no longer wait for it, and all take "
+                            : " is slow, so workers no longer wait for each other and take ",
       SharesText(job, shares),
       job.spec.runs_script() ? ". Step numbers are skipped or repeated from here on, so test "
                                "job.every(n) instead of job.step % n"
@@ -94,16 +96,21 @@ std::string RebalancedMessage(const Job& job, const Rebalancing& rebalancing) {
 
 std::string TunedMessage(const JobSpec& spec, const LinkFacts& link, const ViewTuning& chosen) {
   const ExchangeTuning& settings = chosen.exchange;
-  std::string text = LinkText(spec.exchange, link);
+  const ExchangeSpec before = WithSettings(spec.exchange, link);
+  const ExchangeSpec after = WithSettings(spec.exchange, link, settings, chosen.hides_latency);
+  std::string text = LinkText(before, link);
   if (chosen == ViewTuning()) return absl::StrCat(text, ". The job's own settings apply again");
   std::vector<std::string> parts;
-  const int64_t partners =
-      chosen.hides_latency ? 1 : PlanOf(Tuned(spec, settings).exchange, link.workers).partners;
-  if (!settings.algorithm.empty()) parts.push_back("algorithm " + settings.algorithm);
-  if (settings.algorithm.empty() && partners != PlanOf(spec.exchange, link.workers).partners)
-    parts.push_back(absl::StrCat("partners ", partners));
-  if (!settings.overlap.empty()) parts.push_back("overlap " + settings.overlap);
-  if (!settings.encoding.empty()) parts.push_back("encoding " + settings.encoding);
+  if (!settings.algorithm.empty()) {
+    parts.push_back("algorithm " + settings.algorithm);
+  } else {
+    const int64_t partners = PlanOf(after, link.workers).partners;
+    if (partners != PlanOf(before, link.workers).partners)
+      parts.push_back(absl::StrCat("partners ", partners));
+    if (after.payload != before.payload) parts.push_back("payload " + after.payload);
+    if (after.overlap != before.overlap) parts.push_back("overlap " + after.overlap);
+    if (after.encoding != before.encoding) parts.push_back("encoding " + after.encoding);
+  }
   if (settings.fragments > 0) parts.push_back(absl::StrCat("fragments ", settings.fragments));
   if (settings.period > 0) parts.push_back(absl::StrCat("period ", settings.period));
   if (settings.ring_paused) parts.emplace_back("the sample ring paused");
@@ -116,6 +123,11 @@ std::string TunedMessage(const JobSpec& spec, const LinkFacts& link, const ViewT
                         "steps than all-reduce for the same loss, against %.0f %% untuned",
                         absl::StrJoin(parts, ", "), tuned.step_seconds * 1e3,
                         own.step_seconds * 1e3, 100 * (tuned.steps - 1), 100 * (own.steps - 1));
+  if (PlanOf(before).fresh_workers > 0 && after.overlap == "step" && settings.algorithm.empty()) {
+    absl::StrAppend(&text,
+                    "; the weights are mixed a step late, because this link cannot deliver "
+                    "them within a forward pass");
+  }
   if (chosen.hides_latency) absl::StrAppend(&text, "; the run is no longer bit-reproducible");
   return text;
 }
@@ -124,8 +136,9 @@ std::string LinkBoundMessage(const Job& job, const LinkFacts& link, const std::s
   const double whole = link.step_seconds + link.wait_seconds;
   return absl::StrFormat(
       "workers wait for %.0f %% of their time: %s. To train up to %.1f times as fast: %s",
-      100 * link.wait_seconds / whole, LinkText(Tuned(job.spec, {}).exchange, link),
-      whole / link.step_seconds, Remedy(job, link, obstacle));
+      100 * link.wait_seconds / whole,
+      LinkText(WithSettings(Tuned(job.spec, {}).exchange, link), link), whole / link.step_seconds,
+      Remedy(job, link, obstacle));
 }
 
 }  // namespace gg

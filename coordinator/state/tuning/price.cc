@@ -12,14 +12,23 @@ namespace {
 // Drift: how far the replicas are apart, where 1 is a dozen of them with one overlapped partner.
 constexpr double kDriftPerWorker = 0.09;
 constexpr double kWorkersWithoutDrift = 1.5;
-constexpr double kDriftPerPartner = 0.32;   // factor of each but the first
-constexpr double kDriftIfFresh = 0.6;       // the message holds this step's update
+constexpr double kDriftPerPartner = 0.32;  // factor of each but the first
+constexpr double kDriftIfFresh = 0.6;      // the message holds this step's update
+// The two help together: momentum gains little beside weights that are a step old.
+constexpr double kDriftWithFreshMomentum = 0.35, kDriftWithLateMomentum = 0.82;
+constexpr double kDriftOfInt8Momentum = 1.1;
 constexpr double kIntervalExponent = 0.84;  // of the steps between two exchanges of a weight
 constexpr double kSignDriftPerWorker = 0.022, kSignIntervalExponent = 1.3;  // of sign-mean
 
 constexpr double kDriftExponent = 2.0 / 3;
 // The length of the runs that these are from. Four times as long a run pays half.
 constexpr double kFittedSteps = 300;
+
+double MomentumFactor(const ExchangeSpec& exchange, const ExchangePlan& plan) {
+  if (plan.payload != Payload::kWeightsAndMomentum) return 1;
+  return (plan.fresh_workers > 0 ? kDriftWithFreshMomentum : kDriftWithLateMomentum) *
+         (exchange.encoding == "int8" ? kDriftOfInt8Momentum : 1);
+}
 
 }  // namespace
 
@@ -33,6 +42,7 @@ double StepsToLoss(const ExchangeSpec& exchange, int workers, double total_steps
           ? kSignDriftPerWorker * (workers - 1) * std::pow(interval, kSignIntervalExponent)
           : kDriftPerWorker * (workers - kWorkersWithoutDrift) *
                 std::pow(kDriftPerPartner, plan.partners - 1) * (fresh ? kDriftIfFresh : 1) *
+                MomentumFactor(exchange, plan) *
                 std::pow(interval + delay_steps, kIntervalExponent);
   const double more = std::pow(1 + drift, kDriftExponent) - 1;
   return 1 + more * std::sqrt(kFittedSteps / std::max(kFittedSteps, total_steps));

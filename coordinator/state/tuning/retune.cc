@@ -183,7 +183,7 @@ Findings Examine(const Job& job) {
   const JobSpec spec = SpecToTune(job);
   if (present != ViewTuning()) {
     if (!StillFits(spec, link, present)) found.for_link = FitToLink(spec, link);
-  } else if (IsLinkBound(spec.exchange, link)) {
+  } else if (IsLinkBound(WithSettings(spec.exchange, link), link)) {
     const absl::StatusOr<ViewTuning> fit = TryTuning(job, link);
     if (fit.ok() && spec.exchange.tune == "auto") found.for_link = *fit;
     found.obstacle = std::string(fit.status().message());
@@ -267,9 +267,13 @@ TuningChange NextTuning(const ClusterState& state, const Job& job, const Finding
   }
   if (const std::optional<double> gain = LastingGain(job, now);
       gain.has_value() && next.notes.empty() && ToleratesSlowWorkers(job)) {
+    std::vector<int64_t> measured = MeasuredShares(job, /*has_straggler=*/true);
+    // Punctual members have equal shares, so the slowest of them may stay the bottleneck.
+    const bool is_punctual = measured[job.watch.bottleneck] == ExchangeTuning::kFullShare;
+    if (is_punctual && HasFreshPartners(job)) return next;
     note(shares.empty() ? "NoWait" : "Rebalanced", BottleneckMessage(job, *gain),
          job.members[job.watch.bottleneck].worker.worker_id);
-    shares = MeasuredShares(job, /*has_straggler=*/true);
+    shares = std::move(measured);
   }
   return next;
 }
@@ -302,7 +306,8 @@ Decision TuneFromIdleLink(const ClusterState& state, const Job& job, absl::Time 
     return {};
   }
   const std::optional<LinkFacts> link = MeasuredLinks(job);
-  if (!link.has_value() || TransferSeconds(job.spec.exchange, *link) <= link->step_seconds)
+  if (!link.has_value() ||
+      TransferSeconds(WithSettings(job.spec.exchange, *link), *link) <= link->step_seconds)
     return {};
   const Findings found = {.link = link, .for_link = FitToLink(SpecToTune(job), *link)};
   // Leaving lock step needs measured speeds.

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "coordinator/state/tuning/price.h"
+#include "core/spec/exchange/defaults.h"
 #include "core/spec/exchange/plan.h"
 
 namespace gg {
@@ -73,7 +74,22 @@ double GainOver(const Job& job, const std::vector<int64_t>& shares, Rank slow, d
   return all_speeds * step * ShareOf(shares, slow) / all_shares - 1;
 }
 
+ExchangeSpec PresentExchange(const Job& job) {
+  return Tuned(job.spec, WithDefaults(job.tuning.exchange, DefaultTuningOf(job))).exchange;
+}
+
+std::vector<int64_t> SharesIn(const Job& job, std::vector<double> speeds) {
+  if (!HasFreshPartners(job)) return SharesOf(speeds);
+  const double median = UpperMedian(speeds);
+  for (double& speed : speeds) speed = speed >= kEqualSpeeds * median ? median : speed;
+  return SharesOf(speeds);
+}
+
 }  // namespace
+
+bool HasFreshPartners(const Job& job) {
+  return PlanOf(PresentExchange(job)).fresh_workers > 0;
+}
 
 std::vector<int64_t> SharesOf(const std::vector<double>& speeds) {
   const double fastest = std::ranges::max(speeds);
@@ -119,7 +135,7 @@ std::vector<int64_t> MeasuredShares(const Job& job, bool has_straggler) {
   std::vector<double> speeds;
   for (const JobMember& member : job.members)
     speeds.push_back(known ? RecentSpeed(member.pace, kSpeedSeconds) : 1);
-  return SharesOf(speeds);
+  return SharesIn(job, std::move(speeds));
 }
 
 bool HaveEqualSpeeds(const Job& job) {
@@ -151,11 +167,12 @@ std::optional<double> LastingGain(const Job& job, absl::Time now) {
   const bool lasts =
       seconds >= std::max(kBottleneckSeconds, kBottleneckSteps * pace.typical_step) &&
       std::min(seconds, SecondsLeft(job)) * gain / (1 + gain) >= kBottleneckLostSeconds;
-  // Out of lock step a worker has one partner, which may cost more steps than the shares gain.
-  ExchangeSpec exchange = Tuned(job.spec, job.tuning.exchange).exchange;
+  // Out of lock step a worker has one partner unless they are fresh, which may cost more steps than
+  // the shares gain.
+  ExchangeSpec exchange = PresentExchange(job);
   const auto total_steps = static_cast<double>(job.progress.total_steps);
   const double steps = StepsToLoss(exchange, job.view_size, total_steps);
-  exchange.partners = 1;
+  if (!HasFreshPartners(job)) exchange.partners = 1;
   const double price = StepsToLoss(exchange, job.view_size, total_steps) / steps;
   return lasts && (1 + gain) / price >= 1 + kMinGain ? std::optional(gain) : std::nullopt;
 }
@@ -204,7 +221,7 @@ std::optional<Rebalancing> Rebalance(const Job& job) {
     return std::nullopt;
   }
   const bool changed = SpreadOf(recent_rates) >= kChangedSpeeds * UpperMedian(recent_rates);
-  return Rebalancing{drift, SharesOf(changed ? recent_speeds : speeds)};
+  return Rebalancing{drift, SharesIn(job, changed ? recent_speeds : speeds)};
 }
 
 }  // namespace gg

@@ -44,6 +44,10 @@ struct Rebalancing {
 // Of a job with shares. Empty while its members are close enough to each other.
 std::optional<Rebalancing> Rebalance(const Job& job);
 
+// Whether the job mixes with fresh partners. Out of lock step, its members of about the median speed
+// or more then get a full share, and stay in lock step with each other.
+bool HasFreshPartners(const Job& job);
+
 }  // namespace gg
 
 #endif  // GOSSIPGRAD_COORDINATOR_STATE_TUNING_SHARES_H_

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <utility>
 
 #include "core/spec/exchange/signs.h"
 #include "core/spec/exchange_use.h"
@@ -32,7 +33,7 @@ Payload PayloadOf(const ExchangeSpec& exchange, const Algorithm& row) {
 int64_t PartnersOf(const ExchangeSpec& exchange, const ExchangePlan& plan, int64_t workers) {
   if (exchange.partners > 0) return exchange.partners;
   if (exchange.tune != "auto" || plan.streams || exchange.outer_optimizer != "none" ||
-      std::ranges::count(exchange.tune_except, "overlap") > 0) {
+      IsFixed(exchange, "overlap")) {
     return 1;
   }
   return workers > 32 ? 4 : workers > 8 ? 3 : 1;
@@ -78,7 +79,12 @@ ExchangePlan PlanOf(const ExchangeSpec& exchange, int64_t workers, uint64_t para
     plan.may_stream = !plan.partner_gradients && !plan.grouped;
     const auto least =
         static_cast<int64_t>((parameters + kMaxMessageValues - 1) / kMaxMessageValues);
-    if (plan.may_stream) plan.fragments = std::max(plan.fragments, least);
+    const bool is_fresh = plan.may_stream && plan.payload == Payload::kWeightsAndMomentum &&
+                          plan.overlap != OverlapMode::kStep && plan.fragments <= 1 &&
+                          plan.period == 1;
+    // Fresh partners get the model in buckets.
+    if (plan.may_stream && !is_fresh) plan.fragments = std::max(plan.fragments, least);
+    if (is_fresh) plan.fresh_workers = workers;
     const bool every_step = plan.fragments <= 1 && plan.period == 1;
     // With average_every the outer step follows that average instead (SlowMo).
     plan.outer_step_follows = exchange.outer_optimizer != "none" && exchange.average_every == 0;
@@ -111,15 +117,46 @@ absl::StatusOr<ExchangePlan> ResolveExchange(const JobSpec& spec, const Exchange
   return plan;
 }
 
+ExchangePlan OutOfLockStep(ExchangePlan plan, const std::vector<int64_t>& shares, int rank) {
+  const int64_t punctual = std::ranges::count(shares, ExchangeTuning::kFullShare);
+  if (plan.fresh_workers > 0 && punctual > 1 && shares[rank] == ExchangeTuning::kFullShare) {
+    plan.fresh_workers = punctual;
+    return plan;
+  }
+  plan.fresh_workers = 0;
+  if (plan.may_stream) plan.mix_steps *= static_cast<double>(std::exchange(plan.partners, 1));
+  return plan;
+}
+
+double WorkersToMatch(const ExchangePlan& plan, int64_t workers) {
+  constexpr double kMaxDrift = 8;  // workers times mix_steps, beyond which larger steps do harm
+  if (plan.fresh_workers > 0) return static_cast<double>(plan.fresh_workers);
+  if (plan.mix_steps <= 0) return 1;
+  // A partner's first moment may be large where the own second moment is zero. Only a correction
+  // keeps the step bounded there.
+  const double least = plan.payload == Payload::kWeightsAndMomentum ? 2 : 1;
+  return std::min(std::max(kMaxDrift / plan.mix_steps, least), static_cast<double>(workers));
+}
+
+bool IsFixed(const ExchangeSpec& exchange, absl::string_view field) {
+  return std::ranges::count(exchange.tune_except, field) > 0;
+}
+
+bool FixesOnlyPayload(const ExchangeSpec& exchange) {
+  return std::ranges::count(exchange.tune_except, "payload") == std::ssize(exchange.tune_except);
+}
+
 JobSpec Tuned(JobSpec spec, const ExchangeTuning& tuning) {
   ExchangeSpec& exchange = spec.exchange;
   if (!tuning.algorithm.empty()) exchange.algorithm = tuning.algorithm;
+  if (!tuning.payload.empty()) exchange.payload = tuning.payload;
   if (!tuning.overlap.empty()) exchange.overlap = tuning.overlap;
   if (!tuning.encoding.empty()) exchange.encoding = tuning.encoding;
   if (tuning.fragments > 0) exchange.fragments = tuning.fragments;
   if (tuning.period > 0) exchange.period = tuning.period;
   if (tuning.partners > 0) exchange.partners = tuning.partners;
-  if (tuning.no_wait() || (spec.train.deterministic && exchange.partners == 0))
+  const bool has_one_partner = tuning.no_wait() && PlanOf(exchange).fresh_workers == 0;
+  if (has_one_partner || (spec.train.deterministic && exchange.partners == 0))
     exchange.partners = 1;
   // The ring and the average of all would wait for the slowest.
   if (tuning.ring_paused || tuning.no_wait()) spec.data.exchange = "none";

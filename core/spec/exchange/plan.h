@@ -6,6 +6,7 @@
 #define GOSSIPGRAD_CORE_SPEC_EXCHANGE_PLAN_H_
 
 #include <cstdint>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
@@ -31,8 +32,12 @@ struct ExchangePlan {
   OverlapMode overlap = OverlapMode::kNone;
   int64_t period = 0;     // steps between exchanges; 0 = the algorithm has none
   int64_t fragments = 1;  // the job's, or more to keep a message within kMaxMessageValues
-  // That an exchange mixes with: the first as `overlap` says, the others in turn after the update.
+  // That an exchange mixes with, in turn. Unless they are fresh, the first follows `overlap`, and
+  // the step waits for the others after its update.
   int64_t partners = 1;
+  // The workers that mix their weights before the next forward pass, and their momentum before the
+  // next update. It is 0 if this worker is not one of them.
+  int64_t fresh_workers = 0;
   double steps_per_exchange = 1;
   // Steps between two mixes of a weight; 0 unless they are gossiped without an outer optimizer,
   // or travel as signs.
@@ -58,6 +63,18 @@ ExchangePlan PlanOf(const ExchangeSpec& exchange, int64_t workers = 2, uint64_t 
 // the words of Validate.
 absl::StatusOr<ExchangePlan> ResolveExchange(const JobSpec& spec, const ExchangeTuning& tuning,
                                              int64_t workers, uint64_t parameters = 0);
+
+// The plan of the member `rank` of a view that has left lock step with these shares. Members with a
+// full share stay fresh among themselves, if there are two. Any other has one late partner.
+ExchangePlan OutOfLockStep(ExchangePlan plan, const std::vector<int64_t>& shares, int rank);
+
+// The number of workers whose all-reduce Adam matches in step size (docs/design.md#adam).
+double WorkersToMatch(const ExchangePlan& plan, int64_t workers);
+
+// Whether `tune` must leave this one of kTunableFields alone.
+bool IsFixed(const ExchangeSpec& exchange, absl::string_view field);
+// Whether no field is fixed but, possibly, the payload.
+bool FixesOnlyPayload(const ExchangeSpec& exchange);
 
 // The job as a view with this tuning runs it.
 JobSpec Tuned(JobSpec spec, const ExchangeTuning& tuning);

@@ -9,12 +9,9 @@
 #include "worker/exchange/algorithms/partner_exchange.h"
 #include "worker/exchange/average/replica_average.h"
 #include "worker/exchange/messaging/units.h"
-#include "worker/exchange/rule.h"
 
 namespace gg {
 namespace {
-
-constexpr uint64_t kAge = 0;  // both models are those that the step began with
 
 // The messages up the ring are exchanged as units 0 .. n - 1, those down the ring as units n .. 2 n
 // - 1: each direction has its own buffers and finds its own partner's messages.
@@ -31,12 +28,11 @@ class DPsgd final : public ExchangeStrategy {
   }
 
   absl::Status Build() {
-    PartnerMessages messages;
-    GG_ASSIGN_OR_RETURN(messages.format, ParseEncoding(context_.spec, context_.seed));
-    for (size_t direction = 0; direction < directions_.size(); ++direction) {
-      for (const ExchangeUnit& unit : plan_.units) messages.floats.push_back(unit.count);
+    PartnerMessages messages = {.partners = static_cast<int>(directions_.size()),
+                                .share = 1.0f / static_cast<float>(directions_.size() + 1)};
+    for (const ExchangeUnit& unit : plan_.units) {
+      messages.parcels.push_back({{unit.offset, unit.count}, Content::kWeights});
     }
-    messages.distance_units = units();
     GG_ASSIGN_OR_RETURN(link_, PartnerExchange::Create(context_, std::move(messages)));
     link_->rounds().OnStopWaiting([this] { average_.StopWaiting(); });
     return absl::OkStatus();
@@ -49,9 +45,7 @@ class DPsgd final : public ExchangeStrategy {
     for (const Partners& partners : directions_) link_->Meet(partners);
     for (int u = 0; u < messages(); ++u) link_->Expect(u, directions_[u / units()]);
     for (int u = 0; u < messages(); ++u) {
-      const ConstFlat snapshot = Weights(u);
-      GG_RETURN_IF_ERROR(
-          link_->Share(u, directions_[u / units()], {&snapshot, 1}, /*by_difference=*/true));
+      GG_RETURN_IF_ERROR(link_->Share(u, directions_[u / units()]));
     }
     return absl::OkStatus();
   }
@@ -60,7 +54,7 @@ class DPsgd final : public ExchangeStrategy {
   absl::Status GradientReady(BlockIndex block) override { return context_.update(block, step_); }
 
   absl::StatusOr<ExchangeStats> EndStep(uint64_t step) override {
-    for (int u = 0; u < messages(); ++u) GG_RETURN_IF_ERROR(Mix(u));
+    for (int u = 0; u < messages(); ++u) GG_RETURN_IF_ERROR(link_->Close(u).status());
     steps_done_ = step + 1;
     const uint64_t rounds_done = link_->round() + 1;
     if (average_.Due(rounds_done)) {
@@ -90,27 +84,6 @@ class DPsgd final : public ExchangeStrategy {
  private:
   int units() const { return static_cast<int>(plan_.units.size()); }
   int messages() const { return units() * static_cast<int>(directions_.size()); }
-  Flat Weights(int message) const {
-    const ExchangeUnit& unit = plan_.units[message % units()];
-    return context_.arena->weights().subspan(unit.offset, unit.count);
-  }
-
-  absl::Status Mix(int message) {
-    UnitExchange& exchange = link_->latest(message);
-    exchange.open = false;
-    GG_ASSIGN_OR_RETURN(const Flat theirs,
-                        link_->Collect(message, exchange, /*by_difference=*/true, kAge));
-    if (theirs.empty()) return absl::OkStatus();
-    const absl::Time mixing = context_.clock->Now();
-    const float share = 1.0f / static_cast<float>(directions_.size() + 1);
-    const Flat ours = link_->Sent(message, exchange);
-    if (message < units()) GG_RETURN_IF_ERROR(link_->Measure(message, exchange, ours, theirs));
-    GG_RETURN_IF_ERROR(
-        context_.device->AddDifference(*context_.stream, share, theirs, ours, Weights(message)));
-    link_->Mixed(exchange, mixing, kAge);
-    return absl::OkStatus();
-  }
-
   ExchangeContext context_;
   const UnitPlan plan_;
   std::vector<Partners> directions_;

@@ -2,7 +2,6 @@
 #include "worker/exchange/algorithms/gossip_grad.h"
 
 #include <algorithm>
-#include <cmath>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -15,6 +14,7 @@
 #include "worker/exchange/average/replica_average.h"
 #include "worker/exchange/health/partners_ahead.h"
 #include "worker/exchange/messaging/fragments.h"
+#include "worker/exchange/messaging/host_codec.h"
 #include "worker/exchange/messaging/units.h"
 #include "worker/exchange/rule.h"
 
@@ -27,7 +27,12 @@ class GossipGrad final : public ExchangeStrategy {
       : context_(std::move(context)), schedule_(std::move(schedule)) {}
 
   absl::Status Build() {
-    PartnerMessages messages;
+    PartnerMessages messages = {
+        .partners = static_cast<int>(partner_count_),
+        .by_difference = streams_ || overlap_ == kStep || context_.spec.encoding != "fp32",
+        // A fragment is a period old by design, which staleness_bound must not reject.
+        .bounds_age = !streams_,
+        .one_at_a_time = !gradients() && NeedsFewBuffers(context_)};
     if (streams_) {
       buckets_ = SplitIntoFragments(context_.arena->size(), plan_.fragments);
       first_ = FirstStreamedExchange(context_.seed, buckets_.size(), *schedule_);
@@ -39,18 +44,9 @@ class GossipGrad final : public ExchangeStrategy {
       for (const ExchangeUnit& unit : layers_.units) buckets_.push_back({unit.offset, unit.count});
       end_ = static_cast<int>(buckets_.size());
     }
-    for (uint64_t partner = 0; partner < partner_count_; ++partner)
-      units_.insert(units_.end(), buckets_.begin(), buckets_.end());
-    if (context_.codec != nullptr) {
-      GG_ASSIGN_OR_RETURN(messages.floats, context_.codec->Plan(units_, context_.spec.encoding));
-    } else {
-      GG_ASSIGN_OR_RETURN(messages.format, ParseEncoding(context_.spec, context_.seed));
-      for (const Fragment& unit : units_) messages.floats.push_back(unit.count * parts_.size());
+    for (const Fragment& bucket : buckets_) {
+      messages.parcels.push_back({bucket, ContentOf(plan_.payload)});
     }
-    messages.gradients = gradients();
-    messages.one_at_a_time = !gradients() && NeedsFewBuffers(context_);
-    messages.distance_units = static_cast<int>(buckets_.size());
-    by_difference_ = streams_ || overlap_ == kStep || messages.format.encoding != Encoding::kFp32;
     GG_ASSIGN_OR_RETURN(link_, PartnerExchange::Create(context_, std::move(messages)));
     link_->rounds().OnStopWaiting([this] { average_.StopWaiting(); });
     return absl::OkStatus();
@@ -143,7 +139,6 @@ class GossipGrad final : public ExchangeStrategy {
     const uint64_t number = first_ + link_->round();
     turn_ = (streams_ ? number / buckets_.size() : number) * partner_count_;
     ShowRound(*context_.metrics, *schedule_, context_.spec.rotate, turn_);
-    met_.clear();
     Meet(turn_);
     if (streams_) {
       GG_RETURN_IF_ERROR(CloseModel());
@@ -161,15 +156,9 @@ class GossipGrad final : public ExchangeStrategy {
     return absl::OkStatus();
   }
 
-  // A peer that comes twice in a round is admitted once.
   void Meet(uint64_t turn) {
-    Partners fresh = partners_ = ahead_.Of(turn);
-    for (const Partners& earlier : met_) {
-      if (earlier.send_to == fresh.send_to) fresh.send_to = -1;
-      if (earlier.recv_from == fresh.recv_from) fresh.recv_from = -1;
-    }
-    met_.push_back(partners_);
-    link_->Meet(fresh);
+    partners_ = ahead_.Of(turn);
+    link_->Meet(partners_);
   }
 
   absl::Status MixWithLaterPartners() {
@@ -191,12 +180,10 @@ class GossipGrad final : public ExchangeStrategy {
 
   // Takes a snapshot of the bucket and sends it to this round's partner.
   absl::Status Share(int bucket) {
-    shared_.clear();
-    for (const Flat part : parts_) shared_.push_back(units_[bucket].Of(part));
     Partners partners = partners_;
     // Nobody waits for a message in a view that ends, and on a slow link it would delay the next.
     if (link_->rounds().alone()) partners.send_to = -1;
-    return link_->Share(bucket, partners, shared_, by_difference_);
+    return link_->Share(bucket, partners);
   }
 
   // The partner gets this gradient as it is; ours is then corrected by the previous exchange.
@@ -212,40 +199,7 @@ class GossipGrad final : public ExchangeStrategy {
   absl::Status Collect(int bucket, const UnitExchange& exchange) {
     const uint64_t now = streams_ ? steps_done_ : std::max(step_, exchange.step + 1);
     const uint64_t age = overlap_ == kStep && OfFirstPartner(bucket) ? now - exchange.step : 0;
-    // A fragment is a period old by design, which staleness_bound must not reject.
-    GG_ASSIGN_OR_RETURN(const Flat received,
-                        link_->Collect(bucket, exchange, by_difference_, streams_ ? 0 : age));
-    if (received.empty()) return absl::OkStatus();
-    const absl::Time mixing = context_.clock->Now();
-    GG_RETURN_IF_ERROR(context_.codec != nullptr ? MixByCodec(bucket, received)
-                                                 : Mix(bucket, exchange, received));
-    link_->Mixed(exchange, mixing, age);
-    return absl::OkStatus();
-  }
-
-  absl::Status MixByCodec(int bucket, ConstFlat received) {
-    if (const double squared = FragmentCodec::SquaredDistanceIn(received); squared >= 0) {
-      const double distance = std::sqrt(squared * static_cast<double>(buckets_.size()));
-      link_->stats().partner_distance = distance;
-      context_.metrics->Set(GaugeId::kGossipPartnerDistance, distance);
-    }
-    return context_.codec->Mix(static_cast<size_t>(bucket), received);
-  }
-
-  absl::Status Mix(int bucket, const UnitExchange& exchange, Flat received) {
-    for (size_t part = 0; part < parts_.size(); ++part) {
-      const Flat live = units_[bucket].Of(parts_[part]);
-      const Fragment in_message = {part * live.size(), live.size()};
-      const Flat theirs = in_message.Of(received);
-      const Flat ours = by_difference_ ? in_message.Of(link_->Sent(bucket, exchange)) : live;
-      if (part == 0 && OfFirstPartner(bucket))
-        GG_RETURN_IF_ERROR(link_->Measure(bucket, exchange, ours, theirs));
-      GG_RETURN_IF_ERROR(
-          by_difference_
-              ? context_.device->AddDifference(*context_.stream, 0.5f, theirs, ours, live)
-              : context_.device->Axpby(*context_.stream, 0.5f, theirs, 0.5f, live));
-    }
-    return absl::OkStatus();
+    return link_->Mix(bucket, exchange, age).status();
   }
 
   // Collects what the bucket has open; with gradients, the deferred updates follow.
@@ -273,7 +227,7 @@ class GossipGrad final : public ExchangeStrategy {
   ExchangeContext context_;
   const std::unique_ptr<PartnerSchedule> schedule_;
   const ExchangePlan plan_ = context_.plan();
-  const bool streams_ = plan_.streams || context_.codec != nullptr;
+  const bool streams_ = plan_.streams || context_.make_codec != nullptr;
   // Fragments ignore the borders of layers.
   const OverlapMode overlap_ = plan_.outer_step_follows                  ? kNone
                                : streams_ && plan_.overlap == kLayerwise ? kStep
@@ -282,24 +236,21 @@ class GossipGrad final : public ExchangeStrategy {
   // The releases that do not hold rotations know only one partner.
   const uint64_t partner_count_ =
       AllHoldRotations(context_.group->view()) ? static_cast<uint64_t>(plan_.partners) : 1;
-  const std::vector<Flat> parts_ = PayloadParts(plan_.payload, *context_.arena);
-  const UnitPlan layers_ = PlanUnits(*context_.arena, parts_.size(), context_.spec.bucket_bytes);
+  const UnitPlan layers_ =
+      PlanUnits(*context_.arena, PayloadParts(plan_.payload, *context_.arena).size(),
+                context_.spec.bucket_bytes);
   PartnersAhead ahead_{*schedule_, context_.rank, *context_.group};
   ReplicaAverage average_{context_};
   OuterOptimizer outer_{context_};
   std::vector<Fragment> buckets_;
-  std::vector<Fragment> units_;  // of link_: the buckets, once for each partner of a round
-  uint64_t first_ = 0;           // the exchange of round 0
-  bool by_difference_ = false;   // mixed as half the difference to what was sent
+  uint64_t first_ = 0;  // the exchange of round 0
   std::unique_ptr<PartnerExchange> link_;
 
   uint64_t step_ = 0, steps_done_ = 0;
   int begin_ = 0, end_ = 0;  // the buckets of the latest round
   uint64_t turn_ = 0;        // of the schedule, for that round's first partner
   Partners partners_;
-  std::vector<Partners> met_;      // in that round
-  std::vector<int> ready_;         // gradients of this step, for each of layers_.units
-  std::vector<ConstFlat> shared_;  // kept for its memory
+  std::vector<int> ready_;  // gradients of this step, for each of layers_.units
 };
 
 }  // namespace

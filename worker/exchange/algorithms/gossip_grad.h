@@ -11,7 +11,8 @@
 //            layerwise  unit complete     next BlockNeeded or Settle   there, mixed
 //            step       unit complete     unit complete next step (d)  there, mixed
 //
-// weights*: weights or weights-momentum. unit complete: its last GradientReady. (d): as half the
+// weights*: weights, or weights-momentum where fresh_gossip.h does not apply.
+// unit complete: its last GradientReady. (d): as half the
 // difference to what was sent in the same exchange, which keeps the whole of the local update.
 // With an encoding (worker/wire) every mix has form (d), of what both sides have decoded: so that
 // rounding moves no mean of the models. docs/algorithms/encodings.md.

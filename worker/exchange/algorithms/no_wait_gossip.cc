@@ -7,29 +7,40 @@
 #include <utility>
 #include <vector>
 
+#include "core/rotation_mark.h"
 #include "core/status.h"
 #include "worker/exchange/algorithms/pull_method.h"
-#include "worker/exchange/messaging/fragment_codec.h"
 #include "worker/exchange/messaging/fragments.h"
-#include "worker/exchange/rule.h"
+#include "worker/exchange/messaging/host_codec.h"
+#include "worker/exchange/norm.h"
 #include "worker/transport/link_bound.h"
 
 namespace gg {
 namespace {
 
+size_t MaxFloats(const FragmentCodec& codec, size_t fragments) {
+  size_t floats = 0;
+  for (size_t fragment = 0; fragment < fragments; ++fragment) {
+    floats = std::max(floats, codec.Floats(fragment));
+  }
+  return floats;
+}
+
 class NoWaitGossip final : public RequestMethod {
  public:
   NoWaitGossip(ExchangeContext context, std::unique_ptr<PartnerSchedule> schedule,
-               std::vector<Fragment> fragments, std::vector<size_t> floats, WireFormat format)
-      : RequestMethod(std::move(context), std::ranges::max(floats), kBuffers, format),
+               std::shared_ptr<FragmentCodec> codec, size_t fragments, Requests requests)
+      : RequestMethod(std::move(context), MaxFloats(*codec, fragments), kBuffers, codec->format(),
+                      codec->slots()),
         schedule_(std::move(schedule)),
-        fragments_(std::move(fragments)),
-        floats_(std::move(floats)),
+        codec_(std::move(codec)),
+        pace_(requests),
         period_(static_cast<uint64_t>(context_.plan().period)),
         bound_(static_cast<double>(context_.spec.staleness_bound > 0 ? context_.spec.staleness_bound
                                                                      : kDefaultBound) *
-               static_cast<double>(fragments_.size()) * static_cast<double>(period_)),
-        versions_(fragments_.size()),
+               static_cast<double>(fragments) * static_cast<double>(period_)),
+        versions_(fragments),
+        arrivals_(fragments),
         due_(static_cast<uint64_t>(context_.rank % 2) * period_) {}
 
   absl::StatusOr<double> AverageReplicas(absl::Time deadline) override {
@@ -45,6 +56,7 @@ class NoWaitGossip final : public RequestMethod {
   // Each open request pulls by half of the same distance, so a third would overshoot.
   static constexpr size_t kOpenPerFragment = 2;
   static constexpr int kPartnersTried = 8;
+  static constexpr uint64_t kNormEvery = 10;  // arrivals of a fragment
   // The closing protocol wants one last step for all.
   static constexpr uint64_t kEndStep = uint64_t{1} << 60;
 
@@ -52,39 +64,42 @@ class NoWaitGossip final : public RequestMethod {
   size_t IndexOf(uint64_t request) const {
     return (request + context_.seed % 1024) % versions_.size();
   }
-  Flat Live(uint64_t request) const {
-    return fragments_[IndexOf(request)].Of(context_.arena->weights());
-  }
   double& Version(uint64_t request) { return versions_[IndexOf(request)]; }
-  size_t Floats(uint64_t request) const { return floats_[IndexOf(request)]; }
+  size_t Floats(uint64_t request) const { return codec_->Floats(IndexOf(request)); }
+
+  void DescribeBody(uint64_t request) {
+    if (mailbox_->link().widens()) outbox_->Describe(codec_->Kinds(IndexOf(request)));
+  }
 
   absl::Status PushValues(Rank to, Message kind, uint64_t number, Flat body) {
     body = body.first(Floats(number));
-    Describe(Live(number));
-    GG_RETURN_IF_ERROR(codec_ != nullptr
-                           ? codec_->Encode(IndexOf(number), number, body)
-                           : context_.device->Copy(*context_.stream, Live(number), body));
+    DescribeBody(number);
+    GG_RETURN_IF_ERROR(codec_->Encode(IndexOf(number), number, body));
     return Push(to, kind, number, Version(number), body.size());
   }
 
   absl::StatusOr<bool> IsAcceptable(const Inbox::Arrival& arrival) {
-    const uint64_t number = arrival.note.number;
-    if (codec_ == nullptr) return Acceptable(arrival, Live(number), 0);
-    const auto norm = [&] { return FragmentCodec::NormIn(arrival.body); };
-    return PassesGuard(arrival.from, norm, codec_->Norm(IndexOf(number)), 0);
+    const size_t fragment = IndexOf(arrival.note.number);
+    if (arrivals_[fragment]++ % kNormEvery == 0 && context_.spec.norm_limit > 0) {
+      GG_RETURN_IF_ERROR(codec_->MeasureNorm(fragment));
+    }
+    const ConstFlat body = arrival.body;
+    const auto norm = [&] {
+      if (codec_->slots() != nullptr) return MessageSlots::NormIn(body);
+      return arrival.norm ? *arrival.norm : NormOf({&body, 1});
+    };
+    return PassesGuard(arrival.from, norm, codec_->Norm(fragment), 0);
   }
 
   // Moves the fragment by `share` of the way to the request's values, and writes that move to `body`.
   absl::Status PullFragment(const Inbox::Arrival& request, float share, Flat body) {
-    const auto fragments = static_cast<double>(fragments_.size());
-    if (codec_ != nullptr) {
-      const double squared = FragmentCodec::SquaredDistanceIn(request.body);
-      if (squared >= 0) ReportDistance(squared * fragments);
-      return codec_->Pull(IndexOf(request.note.number), request.body, share, body);
-    }
-    const Flat own = Live(request.note.number);
-    Describe(own);
-    return Pull(request, own, share, fragments, body);
+    const size_t fragment = IndexOf(request.note.number);
+    GG_ASSIGN_OR_RETURN(const double squared,
+                        codec_->SquaredDistance(fragment, request.body, {}, DistanceDue()));
+    if (squared >= 0) ReportDistance(squared * static_cast<double>(versions_.size()));
+    DescribeBody(request.note.number);
+    return codec_->Pull(fragment, request.body, share, body,
+                        [&] { return Round(request.from, body.size()); });
   }
 
   absl::Status AfterStep() override {
@@ -92,7 +107,8 @@ class NoWaitGossip final : public RequestMethod {
     steps_ = step_ + 1;
     AnythingOpen();
     // A request that a later one has overtaken is with a slow partner, and holds up nothing.
-    if (step_ < due_ || asked_ - answered_ >= kOpenPerFragment * fragments_.size()) {
+    if (pace_ == Requests::kNone || step_ < due_ ||
+        asked_ - answered_ >= kOpenPerFragment * versions_.size()) {
       return absl::OkStatus();
     }
     for (int tried = 0; tried < kPartnersTried; ++tried) {
@@ -107,7 +123,7 @@ class NoWaitGossip final : public RequestMethod {
 
   Rank NextPartner() const {
     // One round more after each cycle, so that no fragment keeps meeting the same distance.
-    const uint64_t round = tries_ / fragments_.size() + tries_ % fragments_.size();
+    const uint64_t round = tries_ / versions_.size() + tries_ % versions_.size();
     return schedule_->At(context_.rank, round).send_to;
   }
 
@@ -117,7 +133,7 @@ class NoWaitGossip final : public RequestMethod {
     if (body.empty()) return absl::OkStatus();
     const uint64_t number = requests_.Open(to, step_, begun);
     asked_ = number + 1;
-    due_ = step_ + 2 * period_;  // two messages, as many per step as in lock step
+    due_ = step_ + (pace_ == Requests::kEveryPeriod ? 1 : 2) * period_;
     GG_RETURN_IF_ERROR(PushValues(to, kValues, number, body));
     stats_.mixed += context_.clock->Now() - begun;
     return absl::OkStatus();
@@ -183,7 +199,6 @@ class NoWaitGossip final : public RequestMethod {
     answered_ = std::max(answered_, note.number + 1);
     last_round_trip_ = std::exchange(round_trip_, steps_ - request.step);
     if (note.kind == kNoChange) return absl::OkStatus();
-    const Flat own = Live(note.number);
     GG_ASSIGN_OR_RETURN(const bool acceptable, IsAcceptable(answer));
     if (!acceptable) return absl::OkStatus();
     if (note.kind == kNewerValues) {
@@ -193,16 +208,14 @@ class NoWaitGossip final : public RequestMethod {
     }
     Version(note.number) -= note.weight;
     ReportMixed(answer.from, request.begun, static_cast<double>(round_trip_ - 1));
-    if (codec_ != nullptr) return codec_->Subtract(IndexOf(note.number), answer.body);
-    return context_.device->Axpby(*context_.stream, -1, answer.body, 1, own);
+    return codec_->Subtract(IndexOf(note.number), answer.body);
   }
 
   absl::Status Replace(const Inbox::Arrival& newer, absl::Time begun) {
     context_.metrics->Add(CounterId::kGossipSkipped, 1, SkipReasonName(SkipReason::kStale));
     Version(newer.note.number) = newer.note.weight;
     ReportMixed(newer.from, begun, 0);
-    if (codec_ != nullptr) return codec_->Replace(IndexOf(newer.note.number), newer.body);
-    return context_.device->Copy(*context_.stream, newer.body, Live(newer.note.number));
+    return codec_->Replace(IndexOf(newer.note.number), newer.body);
   }
 
   absl::StatusOr<double> Close(absl::Time deadline) override {
@@ -210,12 +223,12 @@ class NoWaitGossip final : public RequestMethod {
   }
 
   const std::unique_ptr<PartnerSchedule> schedule_;
-  const std::vector<Fragment> fragments_;
-  const std::vector<size_t> floats_;  // of each fragment's message
-  FragmentCodec* const codec_ = context_.codec.get();
+  const std::shared_ptr<FragmentCodec> codec_;
+  const Requests pace_;
   const uint64_t period_;
   const double bound_;                 // steps
   std::vector<double> versions_;       // by fragment
+  std::vector<uint64_t> arrivals_;     // by fragment
   uint64_t due_;                       // the step after which the next request may leave
   uint64_t steps_ = 0;                 // done
   uint64_t asked_ = 0, answered_ = 0;  // 1 + the newest request that has left, or was answered
@@ -226,21 +239,23 @@ class NoWaitGossip final : public RequestMethod {
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeNoWaitGossip(
-    ExchangeContext context, std::unique_ptr<PartnerSchedule> schedule) {
+    ExchangeContext context, std::unique_ptr<PartnerSchedule> schedule, Requests requests) {
   // Weights cannot be sent in part.
   if (context.spec.encoding == "topk") context.spec.encoding = "int8";
   context.spec.average_every = 0;
-  GG_ASSIGN_OR_RETURN(WireFormat format, ParseEncoding(context.spec, context.seed));
-  std::vector<Fragment> fragments =
-      SplitIntoFragments(context.arena->size(), context.spec.fragments);
-  std::vector<size_t> floats(fragments.size());
-  std::ranges::transform(fragments, floats.begin(), &Fragment::count);
-  if (context.codec != nullptr) {
-    GG_ASSIGN_OR_RETURN(floats, context.codec->Plan(fragments, context.spec.encoding));
-    format = {};
+  const bool has_momentum = context.plan().payload == Payload::kWeightsAndMomentum &&
+                            AllMixMomentum(context.group->view());
+  const size_t floats = context.arena->size();
+  // A fresh job's spec has one fragment, however large the model is.
+  const auto least = static_cast<int64_t>((floats + kMaxMessageValues - 1) / kMaxMessageValues);
+  std::vector<Parcel> parcels;
+  for (const Fragment& fragment :
+       SplitIntoFragments(floats, std::max(context.spec.fragments, least))) {
+    parcels.push_back({fragment, has_momentum ? Content::kWeightsAndMomentum : Content::kWeights});
   }
-  return std::make_unique<NoWaitGossip>(std::move(context), std::move(schedule),
-                                        std::move(fragments), std::move(floats), format);
+  GG_ASSIGN_OR_RETURN(auto codec, MakeCodec(context, parcels, CodecUse::kRequests));
+  return std::make_unique<NoWaitGossip>(std::move(context), std::move(schedule), std::move(codec),
+                                        parcels.size(), requests);
 }
 
 }  // namespace gg

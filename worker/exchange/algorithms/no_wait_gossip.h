@@ -8,7 +8,8 @@
 // Each fragment has a version: the steps that have gone into it, averaged along with its values. If
 // two versions differ by more than the staleness bound, the newer values replace the older.
 //
-// The payload is always the weights, and workers may take different numbers of steps.
+// A fragment holds the weights, and their momentum if the job sends that and all members have
+// kMomentumMark. Workers may take different numbers of steps.
 // Thread-safety: as ExchangeStrategy.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_NO_WAIT_GOSSIP_H_
 #define GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_NO_WAIT_GOSSIP_H_
@@ -21,9 +22,13 @@
 
 namespace gg {
 
+// How often a worker sends a request. Where all do so every second period, each sends as many
+// messages as in lock step.
+enum class Requests { kNone, kEveryPeriod, kEverySecondPeriod };
+
 // context.size >= 2, group set. kInvalidArgument: an unknown encoding.
 absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeNoWaitGossip(
-    ExchangeContext context, std::unique_ptr<PartnerSchedule> schedule);
+    ExchangeContext context, std::unique_ptr<PartnerSchedule> schedule, Requests requests);
 
 }  // namespace gg
 

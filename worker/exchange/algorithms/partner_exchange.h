@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // One message each way with partners that are known beforehand, unit by unit: a snapshot of ours is
-// lent to the transport, theirs is waited for, judged (receipt_guard.h) and handed to the method, or
-// counted as left out. What the methods with partners do with it is theirs. A worker whom the
-// schedule gives nobody to send to or to receive from (rank -1) leaves that half out.
+// lent to the transport, theirs is waited for, judged (receipt_guard.h) and mixed, or counted as
+// skipped. A worker whom the schedule gives nobody to send to or to receive from (rank -1) skips
+// that half.
 //
-// With ExchangeContext::codec, a unit is a fragment, and the codec takes the snapshot.
+// The units are the parcels, once for each partner of a round. A FragmentCodec takes the snapshots
+// and mixes.
 // With topk, what a message leaves out is added to the unit's next one.
 //
 // Thread-safety: thread-compatible, except Abort and rounds().StopWaiting.
@@ -41,10 +42,13 @@ struct UnitExchange {
 };
 
 struct PartnerMessages {
-  std::vector<size_t> floats;  // of each unit's message
-  int distance_units = 0;      // the model's distance to a partner is that of so many of them
-  bool gradients = false;      // else models, whose norms are alike
-  WireFormat format;
+  std::vector<Parcel> parcels = {};
+  int partners = 1;  // of a round
+  CodecUse use = CodecUse::kOneAtATime;
+  float share = 0.5f;            // of a partner in a mix
+  bool by_difference = true;     // to the snapshot; else the values have not changed since then
+  bool bounds_age = true;        // by spec.staleness_bound
+  uint64_t open_rounds = 0;      // before the present one, whose messages may still be leaving
   uint64_t rounds_per_turn = 1;  // in which every unit travels once
   uint64_t measure_every = 10;   // turns between two norms or distances, which cost a pass each
   bool one_at_a_time = false;    // as InflightOptions
@@ -68,32 +72,33 @@ class PartnerExchange {
   Rounds& rounds() { return rounds_; }
 
   // Once for each pair of partners of the round that BeginStep has found, before the calls below.
+  // A peer that comes twice in a round is admitted once.
   void Meet(const Partners& partners);
   // Posts the receive of this round where the buffer is free.
   void Expect(int unit, const Partners& partners);
-  // Takes the snapshot, `parts` one behind the other, and sends it. Without a free buffer nothing is
-  // sent, which is counted. Where there is nobody to send to a snapshot is taken only if it will be
-  // needed (`by_difference`). An error is local or an abort.
-  absl::Status Share(int unit, const Partners& partners, absl::Span<const ConstFlat> parts,
-                     bool by_difference);
-  // Waits for the partner's part of `exchange`: valid until the next Expect. Empty: it is left out,
-  // which is counted; also where the difference to our snapshot is wanted (`by_difference`) and
-  // there is none. `age`: the steps that lie between the snapshots and the mix. An error is local or
+  // Takes the snapshot and sends it. Without a free buffer nothing is sent, which is counted. Where
+  // there is nobody to send to, a snapshot is taken only if the mix needs it. An error is local or
   // an abort.
-  absl::StatusOr<Flat> Collect(int unit, const UnitExchange& exchange, bool by_difference,
-                               uint64_t age);
-  // The unit was mixed, which began at `mixing`.
-  void Mixed(const UnitExchange& exchange, absl::Time mixing, uint64_t age);
+  absl::Status Share(int unit, const Partners& partners) {
+    return Share(unit, partners, round(), step_);
+  }
+  // The same for the present round or the one before it, which began in `step`.
+  absl::Status Share(int unit, const Partners& partners, uint64_t round, uint64_t step);
+  // As in Inflight: until then, a peer that asks is not told that this worker has passed the round.
+  void Promise(Rank to, uint64_t round) { inflight_->Promise(to, round); }
+  void Fulfil(Rank to, uint64_t round) { inflight_->Fulfil(to, round); }
 
+  // Waits for the partner's part of `exchange` and mixes it. False: it was skipped, which is
+  // counted. `age`: the steps that lie between the snapshots and the mix. An error is local or an
+  // abort.
+  absl::StatusOr<bool> Mix(int unit, const UnitExchange& exchange, uint64_t age);
+  // Ends the unit's latest exchange by a Mix of age 0, or without its partner's part.
+  absl::StatusOr<bool> Close(int unit);
+  void Skip(int unit);
+  // Whether Close would not wait.
+  bool HasEnded(int unit);
   // The latest of the unit.
   UnitExchange& latest(int unit) { return exchanges_[unit]; }
-  // What Share has sent in `exchange`, which has a snapshot: as the partner decodes it.
-  Flat Sent(int unit, const UnitExchange& exchange) {
-    return inflight_->Sent(unit, exchange.round);
-  }
-
-  // Every few turns, notes the distance between `ours` and `theirs`. `unit` is below distance_units.
-  absl::Status Measure(int unit, const UnitExchange& exchange, ConstFlat ours, ConstFlat theirs);
 
   // All messages of ours leave: the training thread stops for something else, or ends.
   void Settle();
@@ -109,10 +114,16 @@ class PartnerExchange {
   void Abort(absl::Status why) { inflight_->Abort(std::move(why)); }
 
  private:
-  PartnerExchange(ExchangeContext& context, PartnerMessages messages);
+  PartnerExchange(ExchangeContext& context, PartnerMessages messages,
+                  std::shared_ptr<FragmentCodec> codec);
 
+  size_t ParcelOf(int unit) const { return static_cast<size_t>(unit) % messages_.parcels.size(); }
   // Fills the unit's message; with topk, together with what earlier ones have left out.
-  absl::Status Fill(int unit, absl::Span<const ConstFlat> parts, Flat message);
+  absl::Status Fill(int unit, uint64_t round, Flat message);
+  // Returns the partner's part, which is valid until the next Expect, or nothing if it is skipped.
+  absl::StatusOr<Flat> Collect(int unit, const UnitExchange& exchange, uint64_t age);
+  // Notes the distance to the first partner, which costs a pass only every few turns.
+  absl::Status Measure(int unit, const UnitExchange& exchange, ConstFlat theirs, ConstFlat ours);
   // Keeps what the unit's latest message has left out. Before its next one, so that nobody waits
   // for the encoding.
   absl::Status KeepRest(int unit);
@@ -121,13 +132,15 @@ class PartnerExchange {
 
   ExchangeContext& context_;
   const PartnerMessages messages_;
+  const std::shared_ptr<FragmentCodec> codec_;
+  const int distance_units_;  // the model's distance to a partner is that of the first so many
   PartnerWatch watch_;
   ReceiptGuard guard_;
   Rounds rounds_;
   std::shared_ptr<Inflight> inflight_;
   std::vector<UnitExchange> exchanges_;
   std::vector<bool> described_;                 // by unit: inflight_ knows what it holds
-  std::vector<double> own_norms_;               // of each unit, a few rounds old; for the guard
+  std::vector<Partners> met_;                   // in the present round
   std::vector<std::unique_ptr<Buffer>> rests_;  // topk: what each unit has not sent yet
   uint64_t step_ = 0;
   ExchangeStats stats_;

@@ -27,17 +27,16 @@ bool RequestMethod::AnythingOpen() {
   return requests_.any();
 }
 
-absl::Status RequestMethod::Pull(const Inbox::Arrival& request, Flat own, float share,
-                                 double distance_scale, Flat answer) {
+absl::Status PullMethod::Pull(const Inbox::Arrival& request, Flat own, Flat answer) {
   Device& device = *context_.device;
   Stream& stream = *context_.stream;
   if (DistanceDue()) {
     GG_ASSIGN_OR_RETURN(const double squared, device.SquaredDistance(stream, own, request.body));
-    ReportDistance(distance_scale * squared);
+    ReportDistance(DistanceScale() * squared);
   }
   // The memory may hold an old message's NaN, which a factor 0 would not take away.
   GG_RETURN_IF_ERROR(device.Copy(stream, request.body, answer));
-  GG_RETURN_IF_ERROR(device.Axpby(stream, -share, own, share, answer));
+  GG_RETURN_IF_ERROR(device.Axpby(stream, -share_, own, share_, answer));
   GG_RETURN_IF_ERROR(Round(request.from, answer.size()));  // both sides move by the same
   return device.Axpby(stream, 1, answer, 1, own);
 }
@@ -113,7 +112,7 @@ absl::Status PullMethod::Answer(const Inbox::Arrival& request) {
   }
   Describe(Asked(context_.rank));
   pull = pull.subspan(0, own.size());
-  GG_RETURN_IF_ERROR(Pull(request, own, share_, DistanceScale(), pull));
+  GG_RETURN_IF_ERROR(Pull(request, own, pull));
   GG_RETURN_IF_ERROR(Push(request.from, kAnswer, request.note.number, 0, pull.size()));
   ReportMixed(request, begun);
   return absl::OkStatus();

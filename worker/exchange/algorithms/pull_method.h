@@ -18,17 +18,13 @@
 
 namespace gg {
 
-// The open requests and the arithmetic, which gossip out of lock step shares.
+// The open requests, which gossip out of lock step shares.
 class RequestMethod : public PushMethod {
  protected:
   static constexpr uint64_t kRequest = kFirstKind;
   using PushMethod::PushMethod;
 
   bool AnythingOpen() override;
-  // Moves `own` by `share` of the way to the request's values, and writes that move to `answer`.
-  // `distance_scale`: the squared distance of two models over that of these parts.
-  absl::Status Pull(const Inbox::Arrival& request, Flat own, float share, double distance_scale,
-                    Flat answer);
 
   OpenRequests requests_;
 
@@ -71,6 +67,9 @@ class PullMethod : public RequestMethod {
   enum : uint64_t { kAnswer = kRequest + 1, kRefusal };
 
   absl::Status OnArrival(const Inbox::Arrival& arrival) override;
+  // Moves `own` by the method's share of the way to the request's values, and writes that move to
+  // `answer`.
+  absl::Status Pull(const Inbox::Arrival& request, Flat own, Flat answer);
   absl::Status Answer(const Inbox::Arrival& request);
   absl::Status TakeAnswer(const Inbox::Arrival& answer);
 

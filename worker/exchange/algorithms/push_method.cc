@@ -25,18 +25,19 @@ absl::Duration AskInterval(absl::Duration timeout) {
 
 }  // namespace
 
-PushMethod::PushMethod(ExchangeContext context, size_t max_floats, int pool, WireFormat format)
+PushMethod::PushMethod(ExchangeContext context, size_t max_floats, int pool, WireFormat format,
+                       std::shared_ptr<MessageSlots> slots)
     : context_(std::move(context)),
       watch_(context_),
       guard_(context_),
       average_(context_),
-      mailbox_(std::make_shared<Mailbox>(
-          context_.codec != nullptr ? *context_.codec : *context_.device, *context_.stream,
-          *context_.group, *context_.clock, context_.size, max_floats, pool, format)),
+      mailbox_(std::make_shared<Mailbox>(slots != nullptr ? *slots : *context_.device,
+                                         *context_.stream, *context_.group, *context_.clock,
+                                         context_.size, max_floats, pool, format)),
       outbox_(std::make_shared<PushOutbox>(mailbox_)),
       inbox_(Inbox::Create(mailbox_)),
       peers_(context_.size) {
-  mailbox_->Own(context_.codec);
+  mailbox_->Own(std::move(slots));
 }
 
 absl::Status PushMethod::BeginStep(uint64_t step) {

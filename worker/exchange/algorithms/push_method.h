@@ -35,6 +35,8 @@
 
 namespace gg {
 
+class MessageSlots;
+
 class PushMethod : public ExchangeStrategy {
  public:
   absl::Status BeginStep(uint64_t step) override;
@@ -49,8 +51,9 @@ class PushMethod : public ExchangeStrategy {
   // Kinds of notes of the methods begin here.
   static constexpr uint64_t kFirstKind = 16;
 
-  // `max_floats`, `pool`: as Mailbox.
-  PushMethod(ExchangeContext context, size_t max_floats, int pool, WireFormat format);
+  // `max_floats`, `pool`: as Mailbox. `slots`, if set, holds the bodies.
+  PushMethod(ExchangeContext context, size_t max_floats, int pool, WireFormat format,
+             std::shared_ptr<MessageSlots> slots = nullptr);
 
   // What came: a body, or a note alone, of a kind of the method. It may be damaged or senseless.
   virtual absl::Status OnArrival(const Inbox::Arrival& arrival) = 0;

@@ -6,6 +6,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "core/rotation_mark.h"
 #include "core/schedule/schedule.h"
 #include "core/spec/averages.h"
 #include "core/spec/exchange/coded.h"
@@ -17,6 +18,7 @@
 #include "worker/exchange/algorithms/cocod.h"
 #include "worker/exchange/algorithms/d_psgd.h"
 #include "worker/exchange/algorithms/easgd.h"
+#include "worker/exchange/algorithms/fresh_gossip.h"
 #include "worker/exchange/algorithms/gosgd.h"
 #include "worker/exchange/algorithms/gossip_grad.h"
 #include "worker/exchange/algorithms/grouped.h"
@@ -24,6 +26,7 @@
 #include "worker/exchange/algorithms/no_wait_gossip.h"
 #include "worker/exchange/algorithms/none.h"
 #include "worker/exchange/algorithms/periodic_average.h"
+#include "worker/exchange/algorithms/punctual_gossip.h"
 #include "worker/exchange/algorithms/reduce_scatter.h"
 #include "worker/exchange/algorithms/sgp.h"
 #include "worker/exchange/algorithms/sign_mean.h"
@@ -39,8 +42,15 @@ using MadeStrategy = absl::StatusOr<std::unique_ptr<ExchangeStrategy>>;
 using OwnedSchedule = std::unique_ptr<PartnerSchedule>;  // null unless the algorithm has one
 
 MadeStrategy MakeGossip(ExchangeContext context, OwnedSchedule schedule) {
-  const auto make = context.no_wait ? MakeNoWaitGossip : MakeGossipGrad;
-  return make(std::move(context), std::move(schedule));
+  const bool is_fresh = context.plan().fresh_workers > 0 && AllMixMomentum(context.group->view());
+  if (!context.no_wait) {
+    const auto make = is_fresh ? MakeFreshGossip : MakeGossipGrad;
+    return make(std::move(context), std::move(schedule));
+  }
+  if (is_fresh && std::ranges::count(context.shares, ExchangeTuning::kFullShare) > 1) {
+    return MakePunctualGossip(std::move(context), std::move(schedule));
+  }
+  return MakeNoWaitGossip(std::move(context), std::move(schedule), Requests::kEverySecondPeriod);
 }
 
 template <auto kMake, auto... kArguments>
@@ -102,6 +112,28 @@ absl::Status CheckView(const ExchangeContext& context) {
 }
 
 }  // namespace
+
+ExchangeContext ExchangeContext::WithoutCallbacks() const {
+  ExchangeContext copy;
+  copy.spec = spec;
+  copy.seed = seed;
+  copy.device = device;
+  copy.stream = stream;
+  copy.arena = arena;
+  copy.group = group;
+  copy.size = size;
+  copy.rank = rank;
+  copy.clock = clock;
+  copy.metrics = metrics;
+  copy.steps_per_epoch = steps_per_epoch;
+  copy.steps_before = steps_before;
+  copy.weight = weight;
+  copy.transport = transport;
+  copy.no_wait = no_wait;
+  copy.shares = shares;
+  copy.make_codec = make_codec;
+  return copy;
+}
 
 absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeExchange(ExchangeContext context) {
   Stream* const own = context.stream;

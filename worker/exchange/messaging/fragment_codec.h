@@ -1,49 +1,93 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Gossip of weights that the worker does not hold: their owner encodes a fragment, and adds what
-// comes back. A message is opaque but for its header, and travels as fp32 does.
-//
-// As a device, it allocates the slots that messages lie in (AllocateShared), and RunOnHost waits for
-// those that are being filled. A message that a method reads is free when the method returns.
-// Thread-safety: for the job thread, except OnArrived and AllocateShared.
+// How gossip writes a part of a replica into a message, and mixes a partner's message into it. The
+// codec belongs to whoever holds the values: the worker (host_codec.h), or a script.
+// Errors are those of the device or the script.
+// Thread-safety: for the job thread, except where MessageSlots says otherwise.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_MESSAGING_FRAGMENT_CODEC_H_
 #define GOSSIPGRAD_WORKER_EXCHANGE_MESSAGING_FRAGMENT_CODEC_H_
 
-#include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
+#include "absl/status/statusor.h"
 #include "worker/arena/lazy_device.h"
 #include "worker/exchange/messaging/fragments.h"
+#include "worker/wire/encoding.h"
+#include "worker/wire/widening.h"
 
 namespace gg {
 
-class FragmentCodec : public LazyDevice {
+enum class Content { kGradients, kWeights, kMomentum, kWeightsAndMomentum };
+
+// What one message carries.
+struct Parcel {
+  Fragment fragment;
+  Content content = Content::kWeights;
+
+  bool has_weights() const {
+    return content == Content::kWeights || content == Content::kWeightsAndMomentum;
+  }
+};
+
+// How a method uses its codec.
+enum class CodecUse {
+  kOneAtATime,  // It mixes a parcel before it encodes the next.
+  kAllAtOnce,   // The messages of all parcels may be under way together.
+  kRequests,    // It pulls and subtracts, out of lock step.
+};
+
+// The memory of messages that a codec encodes itself. They are opaque but for their header, and
+// travel as fp32 does. AllocateShared makes a slot for one, and RunOnHost waits for the slots that
+// are being filled. A message that a codec reads is free when its method returns.
+class MessageSlots : public LazyDevice {
  public:
   using LazyDevice::LazyDevice;
 
   static constexpr size_t kHeaderFloats = 16;
   static double NormIn(ConstFlat message) { return message[0]; }
-  // Between the two sides of a fragment that the sender has mixed lately; negative: not measured.
-  static double SquaredDistanceIn(ConstFlat message) { return message[1]; }
 
-  // Once, first. Returns the floats of each fragment's message.
-  virtual absl::StatusOr<std::vector<size_t>> Plan(const std::vector<Fragment>& fragments,
-                                                   absl::string_view encoding) = 0;
-
-  // Below, w is the fragment. Workers with equal `draw` round equal values alike.
-  virtual absl::Status Encode(size_t fragment, uint64_t draw, Flat message) = 0;  // message = w
-  // Of the fragment when it was last encoded; 0: not known.
-  virtual double Norm(size_t fragment) = 0;
-  // Lets the owner take a message before it is needed. Does not block.
+  // Lets the codec take a message before it is needed. Does not block. Like AllocateShared, it may
+  // be called from any thread.
   virtual void OnArrived(ConstFlat message) = 0;
+};
 
-  // w += (theirs - the last message that was encoded) / 2
-  virtual absl::Status Mix(size_t fragment, ConstFlat theirs) = 0;
-  // difference = share (theirs - w), as it decodes; w += difference. Filled as by Encode.
-  virtual absl::Status Pull(size_t fragment, ConstFlat theirs, float share, Flat difference) = 0;
-  virtual absl::Status Subtract(size_t fragment, ConstFlat difference) = 0;  // w -= difference
-  virtual absl::Status Replace(size_t fragment, ConstFlat theirs) = 0;       // w = theirs
+// `parcel` is an index into the parcels that the codec was made for, and w stands for its values.
+class FragmentCodec {
+ public:
+  virtual ~FragmentCodec() = default;
+
+  // The size of the parcel's message.
+  virtual size_t Floats(size_t parcel) const = 0;
+  // Null if messages are plain floats, which the link encodes in format().
+  virtual std::shared_ptr<MessageSlots> slots() { return nullptr; }
+  virtual WireFormat format() const { return {}; }
+  // What the link must know of the parcel's floats to encode them.
+  virtual BlockKinds Kinds(size_t /*parcel*/) { return {}; }
+
+  // message = w. Workers with equal `draw` round equal values alike.
+  virtual absl::Status Encode(size_t parcel, uint64_t draw, Flat message) = 0;
+  // w += share (theirs - ours), where `ours` is the parcel's last encoded message as it decodes.
+  // An empty `ours` stands for w itself, which must not have changed since.
+  virtual absl::Status Mix(size_t parcel, ConstFlat theirs, ConstFlat ours, float share) = 0;
+  // difference = share (theirs - w), as it decodes; w += difference. A codec without slots calls
+  // `round` to have the link round the difference.
+  virtual absl::Status Pull(size_t parcel, ConstFlat theirs, float share, Flat difference,
+                            absl::FunctionRef<absl::Status()> round) = 0;
+  virtual absl::Status Subtract(size_t parcel, ConstFlat difference) = 0;  // w -= difference
+  virtual absl::Status Replace(size_t parcel, ConstFlat theirs) = 0;       // w = theirs
+
+  // Brings Norm up to date, where encoding does not.
+  virtual absl::Status MeasureNorm(size_t /*parcel*/) { return absl::OkStatus(); }
+  // A recent norm of w, for the guard. It is 0 if it is not known, or if the parcel has no
+  // weights, since gradients and momentum may differ by any factor.
+  virtual double Norm(size_t parcel) = 0;
+  // The squared distance between the weights of two replicas in this parcel, with `ours` as in
+  // Mix; negative if it is not known. A pass over the messages is made only if it `is_due`.
+  virtual absl::StatusOr<double> SquaredDistance(size_t parcel, ConstFlat theirs, ConstFlat ours,
+                                                 bool is_due) = 0;
 };
 
 }  // namespace gg

@@ -32,20 +32,21 @@ absl::StatusOr<std::shared_ptr<Inflight>> Inflight::Create(Device& device, Strea
                                                            WireFormat format,
                                                            InflightOptions options) {
   std::shared_ptr<Inflight> inflight(
-      new Inflight(options.codec != nullptr ? *options.codec : device, stream,
+      new Inflight(options.slots != nullptr ? *options.slots : device, stream,
                    FloatLink::Create(group, format), clock, group.view().members.size()));
   const size_t size = group.view().members.size();
   size_t bytes = 0;
   for (const size_t count : floats) bytes += inflight->link_->WireBytes(count);
   if (bytes >= kPacedFrom) inflight->apart_ = std::bit_width(size - 1) + 1;
   const bool shared = options.one_at_a_time;
+  const bool keeps_snapshot = options.keeps_snapshot && !shared;
   inflight->options_ = std::move(options);
   inflight->floats_ = floats;
   inflight->kinds_.resize(floats.size());
   for (const size_t count : shared ? std::vector{std::ranges::max(floats)} : floats) {
     Unit unit;
     unit.floats = count;
-    unit.send.resize(shared ? 1 : 2);
+    unit.send.resize(keeps_snapshot ? 2 : 1);
     GG_ASSIGN_OR_RETURN(unit.recv.buffer, inflight->Allocate(count));
     for (SendSlot& slot : unit.send) {
       GG_ASSIGN_OR_RETURN(slot.buffer, inflight->Allocate(count));
@@ -224,7 +225,7 @@ void Inflight::OnReceived(int unit, absl::Status status) {
   // Before the training thread wakes: its next message may go to the same peer, and an admission
   // behind that would be a whole transfer late.
   Admit(&units_[IndexOf(unit)].recv);
-  if (status.ok() && options_.codec != nullptr) options_.codec->OnArrived(Received(unit));
+  if (status.ok() && options_.slots != nullptr) options_.slots->OnArrived(Received(unit));
   {
     MutexLock lock(&monitor_.mu);
     RecvSlot& slot = units_[IndexOf(unit)].recv;
@@ -308,7 +309,7 @@ Flat Inflight::Received(int unit) {
 
 double Inflight::ReceivedNorm(int unit) {
   const ConstFlat values = Received(unit);
-  if (options_.codec != nullptr) return FragmentCodec::NormIn(values);
+  if (options_.slots != nullptr) return MessageSlots::NormIn(values);
   return device_.uses_host_memory() ? NormOf({&values, 1}) : units_[IndexOf(unit)].recv.norm;
 }
 
@@ -342,8 +343,19 @@ int Inflight::HeldBy(Rank peer, int unit) {
   return HeldLocked(peer, unit);
 }
 
+void Inflight::Promise(Rank to, uint64_t round) {
+  MutexLock lock(&monitor_.mu);
+  promised_.emplace(to, round);
+}
+
+void Inflight::Fulfil(Rank to, uint64_t round) {
+  MutexLock lock(&monitor_.mu);
+  promised_.erase(promised_.find({to, round}));
+}
+
 bool Inflight::HeldBack(Rank to, uint64_t round) {
   MutexLock lock(&monitor_.mu);
+  if (promised_.contains({to, round})) return true;
   return std::any_of(held_.begin(), held_.end(),
                      [&](const Held& held) { return held.to == to && held.round == round; });
 }
@@ -379,7 +391,8 @@ absl::StatusOr<Flat> Inflight::Outgoing(int unit, uint64_t step, Rank to, absl::
     clock_.Await(monitor_, ready, deadline);
     if (!ready() || !aborted_.ok()) return Flat();
     size_t slot = 0;
-    const size_t kept = options_.one_at_a_time ? u.send.size() : u.latest;
+    const bool keeps_snapshot = options_.keeps_snapshot && !options_.one_at_a_time;
+    const size_t kept = keeps_snapshot ? u.latest : u.send.size();
     while (slot < u.send.size() && (u.send[slot].holder >= 0 || slot == kept)) ++slot;
     if (slot < u.send.size()) {
       u.latest = slot;
@@ -409,7 +422,7 @@ absl::Status Inflight::Send(int unit, uint64_t step, Rank to) {
     units_[IndexOf(unit)].send[slot].holder = to;
     held_.push_back({unit, slot, values, step, to});
   }
-  if (options_.codec != nullptr) {
+  if (options_.slots != nullptr) {
     return device_.RunOnHost(stream_, [self = shared_from_this(), unit, slot, step, values] {
       self->OnFilled(unit, slot, step, values);
     });

@@ -35,6 +35,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -55,7 +56,9 @@ struct InflightOptions {
   // For large messages. The caller is done with Sent and Received before its next Outgoing and
   // PostRecv of any unit, so all units share one buffer each way while the transport keeps up.
   bool one_at_a_time = false;
-  std::shared_ptr<FragmentCodec> codec = nullptr;  // holds and fills the buffers, if set
+  std::shared_ptr<MessageSlots> slots = nullptr;  // holds the buffers, if set
+  // False if the caller is done with Sent before the unit's next Outgoing, which saves a buffer.
+  bool keeps_snapshot = true;
 };
 
 class Inflight : public std::enable_shared_from_this<Inflight> {
@@ -106,7 +109,10 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
   static constexpr int kHeldPerPeer = 2;
   // How many there are.
   int HeldBy(Rank peer, int unit);
-  // Whether there is one of `round` that has not left yet.
+  // A message of `round` to `to` will be sent later. Each Promise is followed by one Fulfil.
+  void Promise(Rank to, uint64_t round);
+  void Fulfil(Rank to, uint64_t round);
+  // Whether there is one of `round` that has not left yet, or is promised.
   bool HeldBack(Rank to, uint64_t round);
   // Waits until the peer holds fewer than `limit`, and returns true, or until `enough` is; as Ended.
   bool HasRoom(Rank peer, int unit, absl::Time deadline, absl::FunctionRef<bool()> enough,
@@ -234,6 +240,7 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
   std::vector<uint64_t> open_until_
       ABSL_GUARDED_BY(monitor_.mu);  // by rank: 1 + the last round it has admitted
   std::vector<Held> held_ ABSL_GUARDED_BY(monitor_.mu);
+  std::multiset<std::pair<Rank, uint64_t>> promised_ ABSL_GUARDED_BY(monitor_.mu);
   std::vector<Admission> admissions_ ABSL_GUARDED_BY(monitor_.mu);  // not sent yet
   absl::Status aborted_ ABSL_GUARDED_BY(monitor_.mu);
   std::unique_ptr<Stream> norm_stream_;  // of incoming_; null: not needed so far

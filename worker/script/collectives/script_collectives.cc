@@ -16,6 +16,10 @@ absl::Status ScriptCollectives::Await(bool last_bare_step) {
   for (;;) {
     GG_RETURN_IF_ERROR(script.Await(shared_.context.may_finish));
     ReportWarnings();
+    if (script.parked_in(ScriptRequest::kMix)) {
+      GG_RETURN_IF_ERROR(ServeMix());
+      continue;
+    }
     if (!script.parked_in(ScriptRequest::kAverage) && !script.parked_in(ScriptRequest::kGather))
       return absl::OkStatus();
     const bool needs_lock_step = !shared_.alone() && script.in_loop_body() && !last_bare_step;
@@ -32,6 +36,26 @@ absl::Status ScriptCollectives::Await(bool last_bare_step) {
     GG_RETURN_IF_ERROR(answer.status());
     GG_RETURN_IF_ERROR(script.Answer(*answer));
   }
+}
+
+absl::Status ScriptCollectives::ServeMix() {
+  StepMixing* const mixing = shared_.mixing;
+  if (mixing == nullptr) return ProtocolViolation("it asked for a mix that is not due");
+  nlohmann::json keys = shared_.script.request().keys;
+  const nlohmann::json& bucket = keys["bucket"];
+  {
+    const auto scope = PhaseTimer::Scope::Exchange(*shared_.context.phases);
+    if (keys["what"] == "relay") {
+      GG_RETURN_IF_ERROR(mixing->PassOnMomentum());
+    } else if (keys["what"] == "momentum") {
+      GG_RETURN_IF_ERROR(mixing->MomentumNeeded());
+    } else if (bucket.is_number_unsigned() && bucket < mixing->buckets().size()) {
+      GG_RETURN_IF_ERROR(mixing->WeightsNeeded(bucket.get<int>()));
+    } else {
+      return ProtocolViolation("it asked for a bucket that does not exist");
+    }
+  }
+  return shared_.script.Answer({"ok"});
 }
 
 absl::Status ScriptCollectives::AwaitNext(bool last_bare_step) {

@@ -34,6 +34,8 @@ class ScriptCollectives {
   absl::Status Release();
 
  private:
+  // Answers the `mix` request in which the script is parked.
+  absl::Status ServeMix();
   // Rank 1 tells rank 0 which tracked objects the others update themselves. Nobody waits for it.
   absl::Status ReportUpdated();
   absl::StatusOr<ScriptFrame> Meet();

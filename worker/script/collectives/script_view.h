@@ -30,6 +30,7 @@ struct ScriptParts {
   ScriptReplica* replica = nullptr;
   bool all_encode = false;             // the members have the same ScriptDeclaration::codec
   std::set<int> exact_gradients = {};  // As declared, if all members agree.
+  bool forgoes_momentum = false;       // The job would mix momentum if all scripts could.
 };
 
 struct ScriptView {
@@ -86,7 +87,8 @@ struct ScriptView {
   std::optional<ProgressGossip> gossip;  // these three with other members
   std::optional<ScriptMeetings> meetings;
   std::optional<StateFeed> feed;
-  ExchangeStrategy* exchange = nullptr;                 // from the first epoch on
+  ExchangeStrategy* exchange = nullptr;  // from the first epoch on
+  StepMixing* mixing = nullptr;  // of `exchange`, during a step whose script asks for its mixes
   absl::Duration last_step = absl::InfiniteDuration();  // of the script's own time
 };
 

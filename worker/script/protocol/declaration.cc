@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "core/log_text.h"
 #include "core/rng.h"
 #include "core/status.h"
 #include "worker/script/link/frames.h"
@@ -124,6 +125,9 @@ absl::StatusOr<ScriptDeclaration> ParseDeclaration(const nlohmann::json& open) {
   declared.model = StableHash(TextIn(open, "layout") + declared.tensors);
   if (const std::string codec = TextIn(open, "codec"); !codec.empty())
     declared.codec = StableHash(codec);
+  if (const std::string momentum = TextIn(open, "momentum"); !momentum.empty())
+    declared.momentum = StableHash(momentum);
+  declared.momentum_obstacle = LogLineOf(TextIn(open, "momentum_obstacle"));
   if (declared.codec != 0 && open.contains("cuts")) {
     GG_ASSIGN_OR_RETURN(declared.cuts, ParseCuts(open["cuts"], declared.weights));
   }

@@ -40,6 +40,9 @@ struct ScriptDeclaration {
   std::string tensors = {};  // those names and shapes
   bool mirrored = false;     // some weights live elsewhere, and must be fetched
   uint64_t codec = 0;        // fingerprint of the messages that the script can encode; 0: none
+  // Likewise, of messages with momentum. If it is 0, the script may have said why.
+  uint64_t momentum = 0;
+  std::string momentum_obstacle = {};
   bool has_16_bits = false;  // most weights have
   // Where the shards of the weights begin, as ascending offsets. None: the script cannot keep the
   // state of sign-mean.

@@ -61,7 +61,7 @@ std::optional<ScriptRequest> RequestOf(const ScriptFrame& frame) {
   using enum ScriptRequest;
   constexpr std::pair<const char*, ScriptRequest> kRequests[] = {
       {"open", kOpen},       {"next", kNext},     {"update", kUpdate}, {"bucket", kBucket},
-      {"average", kAverage}, {"gather", kGather}, {"finish", kFinish}};
+      {"average", kAverage}, {"gather", kGather}, {"finish", kFinish}, {"mix", kMix}};
   for (const auto& [op, request] : kRequests) {
     if (frame.op == op) return request;
   }

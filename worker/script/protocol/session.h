@@ -30,7 +30,7 @@ namespace gg {
 inline constexpr int kScriptProtocolVersion = 3;
 
 // The requests that a script can be parked in, named as the `op` of their frames.
-enum class ScriptRequest { kOpen, kNext, kUpdate, kBucket, kAverage, kGather, kFinish };
+enum class ScriptRequest { kOpen, kNext, kUpdate, kBucket, kMix, kAverage, kGather, kFinish };
 
 // The answers to `gather`.
 ScriptFrame GatheredAnswer(const std::vector<std::string>& by_rank, int rank);
@@ -64,7 +64,7 @@ class ScriptSession {
 
   absl::Status Greet(nlohmann::json hello);
   // Waits until the script is parked: in gather or open at first, and from then on in next, update,
-  // bucket, average, gather or finish. Answers `log` by itself.
+  // bucket, mix, average, gather or finish. Answers `log` by itself.
   absl::Status Await(const MayContinue& may_continue);
   // In place of Await, for a DDP program, which has requests of its own.
   absl::StatusOr<ScriptFrame> NextFrame() { return Receive(options_.job_continues); }

@@ -34,10 +34,41 @@ class ScriptCodec::SlotBuffer final : public Buffer {
   const std::shared_ptr<Slot> slot_;
 };
 
-ScriptCodec::ScriptCodec(Device& host, ScriptSession& script, uint64_t seed, bool awaited)
-    : FragmentCodec(host),
+ScriptCodec::ScriptCodec(Device& host, ScriptSession& script, const std::vector<Parcel>& parcels,
+                         const Options& options)
+    : MessageSlots(host),
       script_(script),
-      attach_{"attach", {{"seed", seed}, {"awaited", awaited}}} {}
+      number_(options.number),
+      attach_{"attach",
+              {{"codec", options.number},
+               {"seed", options.seed},
+               {"encoding", options.encoding},
+               {"awaited", options.is_awaited},
+               {"at_once", options.use == CodecUse::kAllAtOnce}}} {
+  for (const auto& [fragment, content] : parcels) {
+    attach_.keys["fragments"].push_back({fragment.offset, fragment.offset + fragment.count});
+    attach_.keys["contents"].push_back(content == Content::kWeights    ? "weights"
+                                       : content == Content::kMomentum ? "momentum"
+                                                                       : "both");
+  }
+}
+
+absl::StatusOr<std::shared_ptr<ScriptCodec>> ScriptCodec::Create(Device& host,
+                                                                 ScriptSession& script,
+                                                                 const std::vector<Parcel>& parcels,
+                                                                 const Options& options) {
+  const std::shared_ptr<ScriptCodec> codec(new ScriptCodec(host, script, parcels, options));
+  GG_ASSIGN_OR_RETURN(ScriptFrame reply, codec->Attach());
+  for (const nlohmann::json& bytes : reply.keys["bytes"]) {
+    if (bytes.is_number_unsigned() && bytes >= kHeaderFloats * sizeof(float)) {
+      codec->floats_.push_back(bytes.get<size_t>() / sizeof(float));
+    }
+  }
+  if (codec->floats_.size() != parcels.size()) {
+    return ProtocolViolation("it did not give the size of each fragment");
+  }
+  return codec;
+}
 
 void ScriptCodec::Close() {
   {
@@ -113,27 +144,12 @@ absl::StatusOr<ScriptFrame> ScriptCodec::Attach() {
   return script_.Call(attach_, theirs.get());
 }
 
-absl::StatusOr<std::vector<size_t>> ScriptCodec::Plan(const std::vector<Fragment>& fragments,
-                                                      absl::string_view encoding) {
-  attach_.keys["encoding"] = std::string(encoding);
-  for (const Fragment& fragment : fragments)
-    attach_.keys["fragments"].push_back({fragment.offset, fragment.offset + fragment.count});
-  GG_ASSIGN_OR_RETURN(ScriptFrame reply, Attach());
-  std::vector<size_t> floats;
-  for (const nlohmann::json& bytes : reply.keys["bytes"]) {
-    if (bytes.is_number_unsigned() && bytes >= kHeaderFloats * sizeof(float))
-      floats.push_back(bytes.get<size_t>() / sizeof(float));
-  }
-  if (floats.size() != fragments.size())
-    return ProtocolViolation("it did not give the size of each fragment");
-  return floats;
-}
-
-absl::Status ScriptCodec::Call(const char* action, size_t fragment, ConstFlat message,
+absl::Status ScriptCodec::Call(const char* action, size_t parcel, ConstFlat message,
                                nlohmann::json keys) {
   const std::shared_ptr<Slot> slot = SlotOf(message);
+  keys["codec"] = number_;
   keys["action"] = action;
-  keys["fragment"] = fragment;
+  keys["fragment"] = parcel;
   keys["slot"] = slot->id;
   {
     MutexLock lock(&mu_);
@@ -151,19 +167,19 @@ absl::Status ScriptCodec::Call(const char* action, size_t fragment, ConstFlat me
   return script_.Call(question, slot->memory.descriptor.get()).status();
 }
 
-absl::Status ScriptCodec::Encode(size_t fragment, uint64_t draw, Flat message) {
-  GG_RETURN_IF_ERROR(Call("encode", fragment, message, {{"draw", draw}}));
+absl::Status ScriptCodec::Encode(size_t parcel, uint64_t draw, Flat message) {
+  GG_RETURN_IF_ERROR(Call("encode", parcel, message, {{"draw", draw}}));
   ++ordered_;
-  WhenFilled([this, fragment, message, kept = SlotOf(message)] {
+  WhenFilled([this, parcel, message, kept = SlotOf(message)] {
     MutexLock lock(&mu_);
-    norms_[fragment] = NormIn(message);
+    norms_[parcel] = NormIn(message);
   });
   return absl::OkStatus();
 }
 
-double ScriptCodec::Norm(size_t fragment) {
+double ScriptCodec::Norm(size_t parcel) {
   MutexLock lock(&mu_);
-  return norms_[fragment];
+  return norms_[parcel];
 }
 
 void ScriptCodec::OnArrived(ConstFlat message) {
@@ -175,23 +191,30 @@ void ScriptCodec::OnArrived(ConstFlat message) {
   slot->arrival = sent ? arrivals_ : 0;
 }
 
-absl::Status ScriptCodec::Mix(size_t fragment, ConstFlat theirs) {
-  return Call("mix", fragment, theirs);
+absl::StatusOr<double> ScriptCodec::SquaredDistance(size_t /*parcel*/, ConstFlat theirs,
+                                                    ConstFlat /*ours*/, bool /*is_due*/) {
+  return theirs[1];
 }
 
-absl::Status ScriptCodec::Pull(size_t fragment, ConstFlat theirs, float share, Flat difference) {
-  GG_RETURN_IF_ERROR(Call("take", fragment, theirs));
-  GG_RETURN_IF_ERROR(Call("pull", fragment, difference, {{"share", share}}));
+// The script keeps its own copy of `ours`.
+absl::Status ScriptCodec::Mix(size_t parcel, ConstFlat theirs, ConstFlat /*ours*/, float share) {
+  return Call("mix", parcel, theirs, {{"share", share}});
+}
+
+absl::Status ScriptCodec::Pull(size_t parcel, ConstFlat theirs, float share, Flat difference,
+                               absl::FunctionRef<absl::Status()> /*round*/) {
+  GG_RETURN_IF_ERROR(Call("take", parcel, theirs));
+  GG_RETURN_IF_ERROR(Call("pull", parcel, difference, {{"share", share}}));
   ++ordered_;
   return absl::OkStatus();
 }
 
-absl::Status ScriptCodec::Subtract(size_t fragment, ConstFlat difference) {
-  return Call("subtract", fragment, difference);
+absl::Status ScriptCodec::Subtract(size_t parcel, ConstFlat difference) {
+  return Call("subtract", parcel, difference);
 }
 
-absl::Status ScriptCodec::Replace(size_t fragment, ConstFlat theirs) {
-  return Call("replace", fragment, theirs);
+absl::Status ScriptCodec::Replace(size_t parcel, ConstFlat theirs) {
+  return Call("replace", parcel, theirs);
 }
 
 }  // namespace gg

@@ -10,6 +10,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <string>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -21,11 +22,22 @@
 
 namespace gg {
 
-class ScriptCodec final : public FragmentCodec {
+class ScriptCodec final : public FragmentCodec,
+                          public MessageSlots,
+                          public std::enable_shared_from_this<ScriptCodec> {
  public:
-  // `host` and `script` must live until Close. `seed` is equal on all members. `awaited`: each step
-  // begins with the wait for a message.
-  ScriptCodec(Device& host, ScriptSession& script, uint64_t seed, bool awaited);
+  struct Options {
+    size_t number = 0;  // among the codecs of the view; the first replaces those of earlier views
+    uint64_t seed = 0;  // equal on all members
+    std::string encoding = {};
+    CodecUse use = CodecUse::kOneAtATime;
+    bool is_awaited = false;  // each step begins with the wait for a message
+  };
+
+  // `host` and `script` must live until Close.
+  static absl::StatusOr<std::shared_ptr<ScriptCodec>> Create(Device& host, ScriptSession& script,
+                                                             const std::vector<Parcel>& parcels,
+                                                             const Options& options);
   ~ScriptCodec() override { Close(); }
   // Before the view's group is destroyed. Drops what still waits for a slot.
   void Close();
@@ -33,29 +45,39 @@ class ScriptCodec final : public FragmentCodec {
   absl::StatusOr<std::unique_ptr<Buffer>> AllocateShared(size_t bytes) override;
   absl::Status RunOnHost(Stream& stream, absl::AnyInvocable<void()> function) override;
 
-  absl::StatusOr<std::vector<size_t>> Plan(const std::vector<Fragment>& fragments,
-                                           absl::string_view encoding) override;
-  absl::Status Encode(size_t fragment, uint64_t draw, Flat message) override;
-  double Norm(size_t fragment) override;
   void OnArrived(ConstFlat message) override;
-  absl::Status Mix(size_t fragment, ConstFlat theirs) override;
-  absl::Status Pull(size_t fragment, ConstFlat theirs, float share, Flat difference) override;
-  absl::Status Subtract(size_t fragment, ConstFlat difference) override;
-  absl::Status Replace(size_t fragment, ConstFlat theirs) override;
+
+  size_t Floats(size_t parcel) const override { return floats_[parcel]; }
+  std::shared_ptr<MessageSlots> slots() override { return shared_from_this(); }
+  absl::Status Encode(size_t parcel, uint64_t draw, Flat message) override;
+  absl::Status Mix(size_t parcel, ConstFlat theirs, ConstFlat ours, float share) override;
+  absl::Status Pull(size_t parcel, ConstFlat theirs, float share, Flat difference,
+                    absl::FunctionRef<absl::Status()> round) override;
+  absl::Status Subtract(size_t parcel, ConstFlat difference) override;
+  absl::Status Replace(size_t parcel, ConstFlat theirs) override;
+  double Norm(size_t parcel) override;
+  // What the sender has measured in a recent mix.
+  absl::StatusOr<double> SquaredDistance(size_t parcel, ConstFlat theirs, ConstFlat ours,
+                                         bool is_due) override;
+  using MessageSlots::SquaredDistance;
 
  private:
   struct Slot;
   class SlotBuffer;
 
+  ScriptCodec(Device& host, ScriptSession& script, const std::vector<Parcel>& parcels,
+              const Options& options);
+
   absl::StatusOr<ScriptFrame> Attach();
   std::shared_ptr<Slot> SlotOf(ConstFlat message);
-  absl::Status Call(const char* action, size_t fragment, ConstFlat message,
-                    nlohmann::json keys = {});
+  absl::Status Call(const char* action, size_t parcel, ConstFlat message, nlohmann::json keys = {});
   void WhenFilled(absl::AnyInvocable<void()> function);
   void Listen(int socket);
 
   ScriptSession& script_;
+  const size_t number_;
   ScriptFrame attach_;
+  std::vector<size_t> floats_;  // by parcel
   Mutex mu_;
   Descriptor notices_ ABSL_GUARDED_BY(mu_);
   std::map<const float*, std::weak_ptr<Slot>> slots_ ABSL_GUARDED_BY(mu_);
@@ -65,7 +87,7 @@ class ScriptCodec final : public FragmentCodec {
   uint64_t filled_ ABSL_GUARDED_BY(mu_) = 0;
   // Each with the value of filled_ that it waits for.
   std::deque<std::pair<uint64_t, absl::AnyInvocable<void()>>> waiting_ ABSL_GUARDED_BY(mu_);
-  std::map<size_t, double> norms_ ABSL_GUARDED_BY(mu_);  // by fragment
+  std::map<size_t, double> norms_ ABSL_GUARDED_BY(mu_);  // by parcel
   std::thread listener_;
 };
 

@@ -50,7 +50,7 @@ class GrpcTransport final : public Transport, public InStreamHost, public WireHo
   absl::string_view name() const override { return "grpc"; }
   std::string local_address() const override {
     return absl::StrCat(listener_->address().ToString(), kSitesMark, kWidenMark, kRelayMark,
-                        kHoldMark);
+                        kHoldMark, kMomentumMark);
   }
 
   absl::StatusOr<std::unique_ptr<PeerGroup>> Join(absl::string_view job_id, const View& view,

@@ -93,6 +93,7 @@ class TuningTest : public testing::Test {
     PreparedReport report;
     report.parameter_count = kTunedParameters;
     report.total_steps = total_steps_;
+    report.mixes_momentum = true;
     Feed(input::WorkerPrepared{From(w), About(), report});
   }
   void Start(bool last_takes_tuning = true) {

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // How the coordinator fits the exchange to slow links.
+#include "coordinator/state/tuning/messages.h"
 #include "coordinator/state/tuning/shares.h"
+#include "core/spec/exchange/defaults.h"
 #include "gmock/gmock.h"
 #include "tests/unit/coordinator/state/tuning_fixture.h"
 
@@ -296,6 +298,54 @@ TEST_F(TuningTest, PartnersGrowWithTheWorkersOnlyWhereTheTunerMayTakeThemBack) {
   spec_.exchange.partners = 2;
   SetLink(20);
   EXPECT_EQ(PlanOf(Tuned(spec_, FitToLink(spec_, link_).exchange).exchange, 4).partners, 2);
+}
+
+TEST_F(TuningTest, ALargeJobKeepsToTwoPartnersAndFewBytesOnEveryLink) {
+  spec_.exchange.tune = "auto";
+  for (const int workers : {8, 16, 64}) {
+    for (const double megabits : {5, 50, 500, 5000, 50000}) {
+      for (const double round_trip : {0.0002, 0.02, 0.2}) {
+        SetLink(megabits, round_trip);
+        link_.workers = workers;
+        link_.defaults = DefaultTuning(spec_, workers);
+        const ViewTuning fit = FitToLink(spec_, link_);
+        const ExchangeSpec tuned =
+            WithSettings(spec_.exchange, link_, fit.exchange, fit.hides_latency);
+        const double bytes =
+            TransferSeconds(tuned, link_) * link_.bytes_per_second / link_.parameters;
+        EXPECT_LE(PlanOf(tuned, workers).partners, 2);
+        EXPECT_LE(bytes, 0.6 * 8 * (workers - 1) / workers) << workers << " " << megabits;
+      }
+    }
+  }
+}
+
+TEST_F(TuningTest, OnlyALongLinkHidesTheWeightsForAStep) {
+  spec_.exchange.tune = "auto";
+  const auto fit = [&](double round_trip) {
+    SetLink(10000, round_trip);
+    link_.workers = 16;
+    link_.total_steps = 1000;
+    link_.defaults = DefaultTuning(spec_, 16);
+    return FitToLink(spec_, link_);
+  };
+  EXPECT_EQ(fit(0.0001), ViewTuning());
+  const ViewTuning on_long_link = fit(0.01);
+  EXPECT_EQ(on_long_link.exchange.overlap, "step");
+  EXPECT_THAT(TunedMessage(spec_, link_, on_long_link), HasSubstr("mixed a step late, because"));
+}
+
+TEST_F(TuningTest, BesideAStragglerTheOtherFreshPartnersGetFullShares) {
+  spec_.exchange.tune = "auto";
+  spec_.workers.min = spec_.workers.max = 9;
+  for (int i = 0; i < 5; ++i) AddWorker();
+  Start();
+  Train(3);
+  workers_[2].step_seconds *= 2;
+  Train(60);
+  EXPECT_EQ(std::ranges::count(tuning().shares, ExchangeTuning::kFullShare), 8);
+  EXPECT_NEAR(static_cast<double>(std::ranges::min(tuning().shares)), 32, 3);
+  EXPECT_EQ(views_, 1);
 }
 
 TEST_F(TuningTest, TheJobsOwnQueueIsNoRoundTrip) {

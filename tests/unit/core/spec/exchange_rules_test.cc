@@ -98,7 +98,7 @@ TEST(ExchangeRules, RefusesFragmentsAndOuterStepsThatCannotWork) {
         {"outer_optimizer=nesterov algorithm=cocod", "does not work with cocod"},
         {"outer_optimizer=nesterov payload=weights-momentum", "with payload weights-momentum"},
         {"outer_optimizer=nesterov schedule=hierarchical", "with schedule hierarchical"},
-        {"tune_except=[period,payload]", "got \"payload\""}}) {
+        {"tune_except=[period,schedule]", "got \"schedule\""}}) {
     const auto errors = Validate(SpecWithExchange(settings));
     ASSERT_THAT(errors, SizeIs(1)) << settings;
     EXPECT_THAT(ToString(errors[0]), HasSubstr(message));

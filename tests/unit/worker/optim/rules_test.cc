@@ -80,9 +80,6 @@ TEST_F(EveryRule, ANoisyReplicasAdamMovesAboutAsFarAsAllReduces) {
   EXPECT_NEAR(distance(6, 4) / distance(3, 1), 1, 0.15);
   EXPECT_LT(distance(6, 1) / distance(3, 1), 0.6);
   EXPECT_NEAR(distance(0, 16) / distance(0, 1), 1, 0.1);
-  EXPECT_EQ(WorkersToMatch(64, 0.5), 16);
-  EXPECT_EQ(WorkersToMatch(4, 1), 4);
-  EXPECT_EQ(WorkersToMatch(4, 0), 1);
 }
 
 // After some steps, so that there is momentum that would move the weights by itself.

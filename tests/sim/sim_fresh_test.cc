@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: Apache-2.0
+// Gossip with fresh partners in a simulated cluster: its arithmetic, its waits, and its faults.
+#include <algorithm>
+#include <cmath>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "core/rotation_mark.h"
+#include "gtest/gtest.h"
+#include "tests/support/sim_cluster.h"
+#include "tests/support/sim_oracle.h"
+
+namespace gg {
+namespace {
+
+// Each block is a bucket, unless the model has only one, as a script's has.
+SimScenario Fresh(int size, int64_t partners) {
+  SimScenario scenario;
+  scenario.size = size;
+  scenario.steps = 12;
+  scenario.spec.payload = "weights-momentum";
+  scenario.spec.partners = partners;
+  scenario.spec.bucket_bytes = 0;
+  scenario.spec.deadline_seconds = 1;
+  scenario.model.blocks = {70, 200, 3, 130};
+  scenario.network.marks = std::string(kMomentumMark);
+  scenario.average = false;
+  return scenario;
+}
+
+double DistanceToOracle(SimCluster& cluster, const SimScenario& scenario) {
+  const std::vector<size_t> offsets = cluster.worker(0).ParameterOffsets();
+  SimOracle oracle(scenario.model, scenario.spec, scenario.size, offsets);
+  for (uint64_t step = 0; step < scenario.steps; ++step) oracle.Step(step);
+  const std::vector<std::vector<double>> expected = oracle.Settled();
+  double furthest = 0;
+  for (Rank rank = 0; rank < scenario.size; ++rank) {
+    const std::vector<float> weights = cluster.worker(rank).Weights();
+    for (size_t i = 0; i < offsets.size(); ++i) {
+      furthest = std::max(furthest, std::abs(weights[offsets[i]] - expected[rank][i]));
+    }
+  }
+  return furthest;
+}
+
+TEST(FreshGossipSim, FollowsTheFormulaWhateverTheTiming) {
+  for (const int size : {2, 3, 9}) {
+    for (const int64_t partners : {1, 2, 3}) {
+      for (uint64_t seed = 1; seed <= 4; ++seed) {
+        SimScenario scenario = Fresh(size, partners);
+        if (seed == 3) scenario.spec.overlap = "none";
+        if (seed == 4) scenario.model.blocks = {5000};  // These messages are paced.
+        scenario.network.seed = seed;
+        scenario.network.max_delay = absl::Milliseconds(40);
+        scenario.network.rendezvous = seed % 2 == 0;
+        scenario.compute = [seed](Rank rank, uint64_t step) {
+          return absl::Milliseconds(5 + (7 * static_cast<uint64_t>(rank) + 5 * step + seed) % 30);
+        };
+        SimCluster cluster(scenario);
+        ASSERT_TRUE(cluster.Run().ok());
+        EXPECT_LT(DistanceToOracle(cluster, scenario), 1e-5)
+            << size << " " << partners << " " << seed;
+        for (Rank rank = 0; rank < size; ++rank)
+          EXPECT_EQ(cluster.stats(rank).exchanges_skipped, 0u);
+      }
+    }
+  }
+}
+
+TEST(FreshGossipSim, GivesTheBitsOfAViewWithAnEarlierRelease) {
+  SimScenario scenario = Fresh(5, 2);
+  SimCluster fresh(scenario);
+  scenario.network.marks = "";
+  SimCluster earlier(scenario);
+  ASSERT_TRUE(fresh.Run().ok());
+  ASSERT_TRUE(earlier.Run().ok());
+  EXPECT_EQ(fresh.stats(0).messages_sent, 2 * earlier.stats(0).messages_sent);
+  for (Rank rank = 0; rank < 5; ++rank) {
+    EXPECT_EQ(fresh.worker(rank).Weights(), earlier.worker(rank).Weights());
+  }
+}
+
+// A partner that is asked about a round still owes its second message of it.
+TEST(FreshGossipSim, WaitsForASecondPartnerThatIsWithinItsDeadline) {
+  SimScenario scenario = Fresh(6, 2);
+  scenario.compute = [](Rank rank, uint64_t step) {
+    return absl::Milliseconds(step % 6 == static_cast<uint64_t>(rank) ? 400 : 10);
+  };
+  SimCluster cluster(scenario);
+  ASSERT_TRUE(cluster.Run().ok());
+  EXPECT_LT(DistanceToOracle(cluster, scenario), 1e-5) << cluster.transcript();
+}
+
+TEST(FreshGossipSim, LostMessagesCostOnlyTheirMixes) {
+  SimScenario scenario = Fresh(8, 2);
+  scenario.steps = 60;
+  scenario.spec.encoding = "int8";
+  scenario.spec.deadline_seconds = 0.1;
+  scenario.network.drop_share = 0.1;
+  SimCluster cluster(scenario);
+  ASSERT_TRUE(cluster.Run().ok());
+  for (Rank rank = 0; rank < 8; ++rank) {
+    const ExchangeStats& stats = cluster.stats(rank);
+    EXPECT_EQ(cluster.steps_done(rank), 60u);
+    EXPECT_GT(stats.exchanges_skipped, 0u);
+    EXPECT_GT(stats.exchanges_done, stats.exchanges_skipped) << rank;
+  }
+}
+
+TEST(FreshGossipSim, TheMomentumOfRefusedWeightsIsNotMixed) {
+  SimScenario scenario = Fresh(4, 1);
+  scenario.steps = 2;
+  scenario.model.curvature = 0;
+  SimCluster cluster(scenario);
+  for (const size_t i : cluster.worker(1).ParameterOffsets()) {
+    cluster.worker(1).arena().weights()[i] = 1e20f;
+    cluster.worker(1).arena().momentum()[i] = 1e10f;
+  }
+  ASSERT_TRUE(cluster.Run().ok());
+  for (const Rank rank : {0, 2, 3}) {
+    EXPECT_LT(std::ranges::max(cluster.worker(rank).Momentum()), 1) << rank;
+    EXPECT_LT(std::ranges::max(cluster.worker(rank).Weights()), 10) << rank;
+  }
+}
+
+// No gradient changes the replicas.
+SimScenario WithoutWaits(int size, std::vector<int64_t> shares) {
+  SimScenario scenario = Fresh(size, 2);
+  scenario.steps = 80;
+  scenario.model.no_wait = true;
+  scenario.model.shares = std::move(shares);
+  scenario.model.curvature = 0;
+  scenario.model.noise = false;
+  return scenario;
+}
+
+TEST(FreshGossipSim, AStragglerHoldsUpNobodyAndStillMixes) {
+  SimScenario scenario = WithoutWaits(6, {64, 64, 20, 64, 64, 64});
+  scenario.average = true;
+  scenario.compute = [](Rank rank, uint64_t) { return absl::Milliseconds(rank == 2 ? 32 : 10); };
+  SimCluster cluster(scenario);
+  for (Rank rank = 0; rank < 6; ++rank) {
+    for (const size_t i : cluster.worker(rank).ParameterOffsets()) {
+      cluster.worker(rank).arena().weights()[i] = 1 + static_cast<float>(rank);
+    }
+  }
+  ASSERT_TRUE(cluster.RunSteps(0, 20).ok());
+  for (Rank rank = 0; rank < 6; ++rank) {
+    const ExchangeStats& stats = cluster.stats(rank);
+    EXPECT_EQ(stats.exchanges_skipped, 0u);
+    // Waiting for the straggler would add 22 ms to each step, and the two hops take 2 ms.
+    EXPECT_LT(stats.waited, 20 * absl::Milliseconds(4)) << rank;
+    // A punctual member mixes 8 parcels with each of 2 partners in a step.
+    EXPECT_GE(stats.exchanges_done, rank == 2 ? 4u : 18u * 2 * 8) << rank;
+  }
+}
+
+TEST(FreshGossipSim, KeepsTheMeanBesideStragglers) {
+  for (const char* encoding : {"fp32", "int8"}) {
+    SimScenario scenario = WithoutWaits(6, {64, 30, 20, 64, 64, 64});
+    scenario.average = true;
+    scenario.spec.encoding = encoding;
+    scenario.network.max_delay = absl::Milliseconds(25);
+    SimCluster cluster(scenario);
+    const std::vector<size_t> offsets = cluster.worker(0).ParameterOffsets();
+    for (Rank rank = 0; rank < 6; ++rank) {
+      for (const size_t i : offsets) {
+        cluster.worker(rank).arena().weights()[i] = 1 + static_cast<float>(rank);
+      }
+    }
+    ASSERT_TRUE(cluster.Run().ok());
+    for (Rank rank = 0; rank < 6; ++rank) {
+      EXPECT_TRUE(cluster.average_status(rank).ok());
+      EXPECT_NEAR(cluster.worker(rank).Weights()[offsets[5]], 3.5, 1e-5) << encoding;
+    }
+  }
+}
+
+TEST(FreshGossipSim, GossipOutOfLockStepMixesTheMomentum) {
+  SimScenario scenario = WithoutWaits(4, {});
+  scenario.model.momentum = 0.999;
+  scenario.spec.overlap = "step";
+  SimCluster cluster(scenario);
+  const size_t i = cluster.worker(0).ParameterOffsets().front();
+  cluster.worker(0).arena().momentum()[i] = 0.004f;
+  ASSERT_TRUE(cluster.Run().ok());
+  for (Rank rank = 0; rank < 4; ++rank) {
+    EXPECT_NEAR(cluster.worker(rank).Momentum()[i], 0.001 * std::pow(0.999, 80), 2e-5) << rank;
+  }
+}
+
+}  // namespace
+}  // namespace gg

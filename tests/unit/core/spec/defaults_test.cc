@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+// The settings with which `tune: auto` begins, and the number of workers that Adam then matches.
+#include "core/spec/exchange/defaults.h"
+
+#include <vector>
+
+#include "core/spec/exchange/plan.h"
+#include "core/spec/exchange_rules.h"
+#include "core/spec/script_rules.h"
+#include "gtest/gtest.h"
+
+namespace gg {
+namespace {
+
+JobSpec TunedScript() {
+  JobSpec spec;
+  spec.script.command = {"python", "train.py"};
+  ApplyScriptDefaults({}, &spec);
+  return spec;
+}
+
+ExchangePlan PlanFor(const JobSpec& spec, int64_t workers, bool all_mix_momentum = true) {
+  return PlanOf(TunedForView(spec, {}, workers, all_mix_momentum).exchange, workers);
+}
+
+TEST(ExchangeDefaults, ALargeJobSendsAtMostSixTenthsOfARingAllReduce) {
+  for (const int64_t workers : {8, 9, 16, 33, 1024}) {
+    const ExchangeSpec exchange = TunedForView(TunedScript(), {}, workers, true).exchange;
+    const ExchangePlan plan = PlanOf(exchange, workers);
+    EXPECT_EQ(plan.fresh_workers, workers);
+    EXPECT_EQ(plan.partners, workers == 8 ? 1 : 2);
+    EXPECT_EQ(exchange.encoding, "int8");
+    const auto size = static_cast<double>(workers);
+    EXPECT_LT(plan.models_per_exchange * (1 + 1.0 / 64), 0.6 * 8 * (size - 1) / size);
+  }
+}
+
+TEST(ExchangeDefaults, SomeJobsSendOnlyWeights) {
+  EXPECT_EQ(PlanFor(TunedScript(), 7).payload, Payload::kWeights);
+  JobSpec fixed = TunedScript();
+  fixed.exchange.tune_except = {"payload"};
+  JobSpec lamb;
+  lamb.exchange.tune = "auto";
+  lamb.optimizer.name = "lamb";
+  for (const ExchangePlan& plan :
+       {PlanFor(fixed, 16), PlanFor(lamb, 16), PlanFor(TunedScript(), 16, false)}) {
+    EXPECT_EQ(plan.payload, Payload::kWeights);
+    EXPECT_EQ(plan.partners, 3);
+  }
+}
+
+TEST(ExchangeDefaults, WhatTheJobSetsStays) {
+  JobSpec spec = TunedScript();
+  spec.exchange.tune_except = {"overlap", "encoding"};
+  EXPECT_EQ(DefaultTuning(spec, 16), (ExchangeTuning{.payload = "weights-momentum"}));
+  spec = TunedScript();
+  spec.exchange.partners = 1;
+  EXPECT_EQ(PlanFor(spec, 16).partners, 1);
+  EXPECT_EQ(PlanFor(spec, 16).fresh_workers, 16);
+}
+
+TEST(ExchangeDefaults, AdamMatchesAllFreshWorkers) {
+  const ExchangePlan fresh = PlanFor(TunedScript(), 64);
+  EXPECT_EQ(WorkersToMatch(fresh, 64), 64);
+  EXPECT_EQ(WorkersToMatch(PlanFor(TunedScript(), 64, false), 64), 32);
+  EXPECT_EQ(WorkersToMatch(PlanFor(TunedScript(), 4), 4), 4);
+
+  std::vector<int64_t> shares(64, ExchangeTuning::kFullShare);
+  shares[3] = 30;
+  EXPECT_EQ(WorkersToMatch(OutOfLockStep(fresh, shares, 0), 64), 63);
+  EXPECT_EQ(WorkersToMatch(OutOfLockStep(fresh, shares, 3), 64), 8);
+}
+
+TEST(ExchangeDefaults, MixedMomentumIsAlwaysCorrected) {
+  JobSpec spec = TunedScript();
+  spec.exchange.fragments = 16;
+  EXPECT_EQ(WorkersToMatch(PlanFor(spec, 16), 16), 2);
+  EXPECT_EQ(WorkersToMatch(PlanFor(spec, 16, false), 16), 1);
+  spec.exchange.algorithm = "allreduce";
+  EXPECT_EQ(WorkersToMatch(PlanFor(spec, 16), 16), 1);
+}
+
+TEST(ExchangeDefaults, ManyWorkersCannotGossipGradientsAlone) {
+  JobSpec spec;
+  spec.exchange.payload = "gradients";
+  spec.workers.min = spec.workers.max = 8;
+  ASSERT_EQ(ExchangeErrors(spec).size(), 1u);
+  EXPECT_EQ(ExchangeErrors(spec).front().path, "spec.exchange.payload");
+  spec.exchange.average_every = 8;
+  EXPECT_TRUE(ExchangeErrors(spec).empty());
+}
+
+}  // namespace
+}  // namespace gg
