@@ -179,6 +179,7 @@ class Worker:
         self.plan = plan
         length = {"samples", "batch_size"} if "samples" in plan else {"steps"}
         tensors = {"weights", "buffers", "unmixed_buffers", "mirrored", "scratch", "layout", "codec", "has_16_bits"}
+        tensors |= {"momentum", "momentum_obstacle"}
         assert (
             plan.keys() - {"start", "start_read", "warnings", "device", "traits"}
             == {"op", "version", "epochs", "gaps", "processes", "cuts", *tensors} | length
