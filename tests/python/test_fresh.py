@@ -63,6 +63,15 @@ def test_real_workers_end_with_the_model_of_the_simulation(tmp_path, optimizer, 
     assert distance(model, expected) < 0.02 * distance(simulate(optimizer, momentum=False, partners=2), expected)
 
 
+# Momentum that never reached the worker would make the error 25 times as large under Adam, and 1.4 times under SGD.
+@pytest.mark.parametrize(("optimizer", "factor"), [("adam", 3), pytest.param("sgd", 1.2, marks=LONG)])
+def test_int8_from_the_shared_memory_errs_about_as_much_as_in_the_simulation(tmp_path, optimizer, factor):
+    model, _ = train(tmp_path, 3, f"--optimizer={optimizer}", exchange__encoding="int8", **EXACT)
+    exact = simulate(optimizer, momentum=True, partners=2)
+    rounded = simulate(optimizer, momentum=True, partners=2, int8=True)
+    assert distance(model, exact) < factor * distance(rounded, exact)
+
+
 def test_a_layer_waits_only_for_its_own_weights_and_other_readers_see_whole_ones(tmp_path):
     model, _ = train(tmp_path, 3, "--looks", **EXACT)
     assert distance(model, simulate(momentum=True, partners=2)) < 1e-3

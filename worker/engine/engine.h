@@ -50,6 +50,8 @@ class Engine final : public Workload {
 
   absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const override;
   absl::StatusOr<std::unique_ptr<Stepper>> MakeStepper(const StepperContext& context) override;
+  absl::Status CompareMembers(const Standing& all, const ExchangeSpec& exchange,
+                              const KeepCommon& keep_common) override;
 
   absl::StatusOr<ReplicaSnapshot> Snapshot() override;
   absl::Status CheckStored(const StoredReplica& stored) override;
@@ -76,7 +78,8 @@ class Engine final : public Workload {
   ModelFile file_;         // without its graph where the network is made only once
   std::unique_ptr<Network> network_;
   FrozenWeights frozen_;
-  WorkloadFacts facts_;  // of the initial weights
+  bool all_pack_ = false;  // as in EngineParts
+  WorkloadFacts facts_;    // of the initial weights
 };
 
 }  // namespace gg

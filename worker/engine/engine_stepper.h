@@ -28,6 +28,7 @@ struct EngineParts {
   std::shared_ptr<BadRecords> bad_records = nullptr;  // of the whole run; null: of this view
   std::function<void()> on_thread_start = nullptr;    // as in SampleLoaderOptions
   std::function<void()> on_finished = nullptr;
+  bool all_pack = false;  // The members use worker/exchange/messaging/packed_codec.h.
 };
 
 // As Workload::Plan.

@@ -23,7 +23,7 @@ bool IsOnnx(const std::string& path) {
   return absl::EndsWithIgnoreCase(path, ".onnx");
 }
 
-absl::StatusOr<model::ModelFiles> Content(const model::Graph& trained, const std::string& path) {
+absl::StatusOr<model::ModelFiles> FilesOf(const model::Graph& trained, const std::string& path) {
   auto files = [&]() -> absl::StatusOr<model::ModelFiles> {
     if (IsOnnx(path)) return model::OnnxFiles(trained, path);
     GG_ASSIGN_OR_RETURN(std::string weights,
@@ -62,13 +62,13 @@ absl::Status CheckOutput(const model::Graph& untrained, const std::string& path)
         absl::StrCat(kField, ": the worker of rank 0 may not write into ", folder.string()));
   }
   // Weights always have a form.
-  if (IsOnnx(path)) GG_RETURN_IF_ERROR(Content(untrained, path).status());
+  if (IsOnnx(path)) GG_RETURN_IF_ERROR(FilesOf(untrained, path).status());
   // A full disk is found now, not after the training.
   return Annotate(platform::CheckWritable(path, WeightBytes(untrained)), kField);
 }
 
 absl::Status WriteFinalModel(const model::Graph& trained, const std::string& path) {
-  GG_ASSIGN_OR_RETURN(const model::ModelFiles files, Content(trained, path));
+  GG_ASSIGN_OR_RETURN(const model::ModelFiles files, FilesOf(trained, path));
   for (const model::FileToWrite& file : files) {
     GG_RETURN_IF_ERROR(Annotate(platform::WriteFile(file.path, file.content), kField));
   }

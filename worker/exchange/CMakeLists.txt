@@ -11,7 +11,8 @@ gg_library(worker/exchange
        coded/allreduce.cc coded/layout.cc coded/mean.cc coded/transfers.cc
        health/partner_watch.cc health/partners_ahead.cc health/link_probe.cc health/peer_health.cc
        health/receipt_guard.cc health/rounds.cc
-       messaging/block_kinds.cc messaging/host_codec.cc messaging/inbox.cc messaging/inflight.cc messaging/outbox.cc messaging/round_notes.cc
+       messaging/block_kinds.cc messaging/host_codec.cc messaging/inbox.cc messaging/inflight.cc messaging/outbox.cc
+       messaging/packed_codec.cc messaging/round_notes.cc
        messaging/stream_order.cc messaging/traffic.cc messaging/units.cc
        signs/anchors.cc signs/host_replica.cc signs/layout.cc signs/links.cc signs/message.cc signs/owner.cc signs/rule.cc
        signs/roles.cc signs/start_weights.cc

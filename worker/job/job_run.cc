@@ -295,10 +295,12 @@ JobRun::Next JobRun::Rendezvous() {
   absl::StatusOr<Standing> all = membership_.Rendezvous(own, workload_->samples(), timeout);
   carried_->standing.epoch = own.epoch;
   if (!all.ok()) return broken(all.status());
-  const JobSpec wanted =
-      TunedForView(spec_, tuning_, here().view.size(), AllMixMomentum(here().view));
+  const bool all_mix_momentum = AllMixMomentum(here().view);
+  ExchangeSpec wanted = TunedForView(spec_, tuning_, here().view.size(), all_mix_momentum).exchange;
+  // Earlier releases compare nothing about the momentum.
+  if (!all_mix_momentum && wanted.payload == "weights-momentum") wanted.payload = "weights";
   const absl::Status compared = workload_->CompareMembers(
-      *all, wanted.exchange,
+      *all, wanted,
       [&](std::vector<uint64_t>& traits) { return membership_.KeepCommon(traits, timeout); });
   if (!compared.ok()) return broken(compared);
   if (workload_->facts().starts_unequal && all->epoch == 0 &&

@@ -14,6 +14,7 @@
 #include "core/status.h"
 #include "worker/arena/lazy_device.h"
 #include "worker/exchange/finite.h"
+#include "worker/exchange/messaging/packed_codec.h"
 #include "worker/script/replica/bucketed_allreduce.h"
 #include "worker/script/replica/coded_buckets.h"
 #include "worker/script/replica/script_codec.h"
@@ -188,6 +189,11 @@ class ScriptStepper final : public Stepper {
 
   absl::StatusOr<std::shared_ptr<FragmentCodec>> MakeCodec(const std::vector<Parcel>& parcels,
                                                            CodecUse use, uint64_t seed) {
+    if (use == CodecUse::kAllAtOnce && shared_.parts.all_pack) {
+      // Gossip of weights leaves the place of the gradients free for the momentum.
+      ParamArena& arena = *shared_.parts.arena;
+      return MakePackedCodec(*shared_.parts.device, arena, arena.gradients(), parcels, seed);
+    }
     const ExchangeSpec& spec = view_.spec.exchange;
     const ScriptCodec::Options options = {
         .number = codecs_.size(),
@@ -346,6 +352,7 @@ class ScriptStepper final : public Stepper {
              {"mix_steps", view_.exchange.mix_steps},
              {"matched_workers", WorkersToMatch(view_.exchange, view_.size)},
              {"bucket_ends", bucket_ends},
+             {"shares_momentum", shared_.parts.all_pack},
              {"bucket", buckets_ == nullptr ? 0 : buckets_->bucket_floats()},
              {"deal", deals}},
             deals ? reader_.ShardBytes() : ""};

@@ -20,6 +20,7 @@
 #include "platform/file.h"
 #include "worker/arena/lazy_device.h"
 #include "worker/elastic/all_gather.h"
+#include "worker/exchange/messaging/packed_codec.h"
 #include "worker/samples/deal.h"
 #include "worker/script/protocol/session.h"
 #include "worker/script/replica/script_signs.h"
@@ -192,7 +193,8 @@ class ScriptWorkload final : public Workload {
                               .replica = replica_.get(),
                               .all_encode = all_encode_,
                               .exact_gradients = exact_gradients_,
-                              .forgoes_momentum = wants_momentum_ && !all_mix_momentum_},
+                              .forgoes_momentum = wants_momentum_ && !all_mix_momentum_,
+                              .all_pack = all_pack_},
                              context);
   }
 
@@ -212,9 +214,13 @@ class ScriptWorkload final : public Workload {
     const bool is_coded = CodedBits(exchange.encoding) > 0;
     if (is_coded) traits.push_back(StableHash(absl::StrJoin(declared_.exact_gradients, " ")));
     wants_momentum_ = PlanOf(exchange).payload == Payload::kWeightsAndMomentum;
-    if (wants_momentum_) traits.push_back(declared_.momentum);
+    if (wants_momentum_) {
+      traits.push_back(MayPack(exchange) && !declared_.mirrored ? 1 : 0);
+      traits.push_back(declared_.momentum);
+    }
     GG_RETURN_IF_ERROR(keep_common(traits));
     all_mix_momentum_ = wants_momentum_ && traits.back() != 0;
+    all_pack_ = all_mix_momentum_ && traits[traits.size() - 2] != 0;
     // Hooks that only some members have are a logger's.
     exact_gradients_ = is_coded && traits.back() != 0 ? declared_.exact_gradients : std::set<int>();
     const bool keep_signs = signs && traits[0] != 0 && traits[2] != 0;
@@ -406,7 +412,7 @@ class ScriptWorkload final : public Workload {
   std::unique_ptr<ScriptReplica> replica_;
   // Of the members, at the last rendezvous.
   bool all_encode_ = false, all_equal_ = false, all_keep_signs_ = false;
-  bool wants_momentum_ = false, all_mix_momentum_ = false;
+  bool wants_momentum_ = false, all_mix_momentum_ = false, all_pack_ = false;
   std::set<int> exact_gradients_;
 };
 

@@ -31,6 +31,7 @@ class Momentum:
         self._weights = weights
         self._is_corrected = is_corrected
         self._owners = weakref.WeakValueDictionary[str, Optimizer]()
+        self._shared: dict[str, torch.Tensor] = {}  # the tensors that lie in the worker's memory
         self._updates_ago = 2  # in steps, since an update that ran the hooks
         inner = [each for optimizer in optimizers for each in innermost(optimizer)]
         self.obstacle = next(filter(None, map(self._obstacle_of, inner)), "")
@@ -71,6 +72,17 @@ class Momentum:
             if isinstance(value, torch.Tensor) and value.layout == torch.strided:
                 found[name] = value
         return found
+
+    def share(self, places: Mapping[str, torch.Tensor]) -> None:
+        """Moves each weight's momentum into its place in the worker's memory. Call before the worker reads that."""
+        present = self.tensors(places) if self.may_change else {}
+        for name, tensor in list(self._shared.items()):
+            if present.get(name) is not tensor:
+                self._shared.pop(name).data = tensor.clone()
+        for name, tensor in present.items():
+            if tensor.data_ptr() != places[name].data_ptr():
+                tensor.data = places[name].copy_(tensor)
+                self._shared[name] = tensor
 
     def _obstacle_of(self, optimizer: Any) -> str:
         kind = type(optimizer).__name__

@@ -137,6 +137,7 @@ class Message(Hello, total=False):
     mix_steps: float
     matched_workers: float
     bucket_ends: list[int]
+    shares_momentum: bool
     # gathered
     sizes: list[int]
     # alone, stop

@@ -8,11 +8,11 @@ docs/design.md#hiding-the-exchange has the reasons.
 from __future__ import annotations
 
 import bisect
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
 import torch
-from torch import nn
+from torch import Tensor, nn
 from torch.utils.hooks import RemovableHandle
 
 from .._protocol.messages import Message, Request
@@ -26,7 +26,10 @@ _WATCHED_STEP = 2
 class Mixing:
     """Is idle in a step without fresh partners. Its hooks are on the model only until their request is made."""
 
-    def __init__(self, state: State, request: Callable[[Request], object]) -> None:
+    def __init__(self, state: State, request: Callable[[Request], object], places: Mapping[str, Tensor]) -> None:
+        """`places` are those of the momentum in the worker's memory, by weight."""
+        self._places = places
+        self._shares_momentum = False
         self._state = state
         self._replica = state.replica
         self._request = request
@@ -42,7 +45,8 @@ class Mixing:
 
     def begin_step(self, keys: Message) -> bool:
         """Mixes what no hook can wait for. Returns whether the step has fresh partners."""
-        self.end_step()
+        self.close()
+        self._shares_momentum = keys.get("shares_momentum", False)
         self._ends = keys.get("bucket_ends", [])
         if not self._ends:
             return False
@@ -64,7 +68,14 @@ class Mixing:
         return True
 
     def end_step(self) -> None:
-        """The worker makes up for the requests that the step has not made."""
+        """Call before `next`. The worker makes up for the requests that the step has not made."""
+        self.close()
+        if self._shares_momentum:
+            with torch.inference_mode(False):
+                self._state.momentum.share(self._places)
+
+    def close(self) -> None:
+        """Removes the hooks, and makes no more requests until the next step."""
         _remove(self._module_hooks)
         _remove(self._relay_hooks)
         if self._watcher:

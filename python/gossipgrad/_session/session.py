@@ -26,6 +26,7 @@ from .._protocol.logged_numbers import Logged, number
 from .._protocol.messages import VERSION, AnswerOp, Frame, Message, Plan, Request
 from .._replica.broadcast import broadcast, tensors_of
 from .._replica.model import Model, Optimizers, Overrides
+from .._replica.replica import views
 from .._state.clock import Clock
 from .._state.script_state import Script, State
 from . import adapter_hint, data_traits
@@ -169,9 +170,7 @@ class Session:
             request["traits"] = {**traits.of_program(), **data}
         opened = worker.request({**request, **plan}, "opened")
         if not worker.is_absent:
-            self._share(opened, gradients)
-        if momentum:
-            self.updates.mixing = Mixing(state, lambda keys: worker.request(keys, "ok"))
+            self._share(opened, gradients, mixes_momentum=bool(momentum))
         self.updates.open(model, state.momentum, mixes_weights, worker.warn)
         if not worker.is_absent:
             state.later.watch(self.updates.correct)
@@ -205,7 +204,7 @@ class Session:
                 "take one model when their loops begin, but a copy made before that, such as an EMA, may mix two"
             )
 
-    def _share(self, opened: Frame, gradients: bool) -> None:
+    def _share(self, opened: Frame, gradients: bool, mixes_momentum: bool) -> None:
         if opened.descriptor is None:
             raise JobError("the shared memory did not arrive from gg-worker; the script may have too many open files")
         memory, replica = mmap.mmap(opened.descriptor, opened.keys["bytes"]), self.state.replica
@@ -213,6 +212,9 @@ class Session:
         self.state.watch()
         if gradients:
             self.updates.gradients = Gradients(replica, memory, opened.keys, self._send_gradients)
+        if mixes_momentum:
+            places = {} if replica.mirrored else views(memory, replica.model.weights, opened.keys["gradients"])
+            self.updates.mixing = Mixing(self.state, lambda keys: self.worker.request(keys, "ok"), places)
 
     def next(self) -> Frame:
         """Ends the present step. Returns `step`, `epoch_end` or `done`."""

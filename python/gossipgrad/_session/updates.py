@@ -87,7 +87,7 @@ class Updates:
         if self.gradients:
             self.gradients.close()
         if self.mixing:
-            self.mixing.end_step()
+            self.mixing.close()
         for correction in self._corrections:
             correction.workers = 1
             getattr(correction, "averages", {}).clear()

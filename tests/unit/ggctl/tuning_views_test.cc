@@ -23,7 +23,7 @@ TEST(TuningViews, JsonHasTheEffectiveValues) {
   *job.mutable_tuning() = ToProto(ExchangeTuning{.shares = {64, 13}, .encoding = "int8"});
   EXPECT_EQ(JobToJson(job)["status"]["tuning"].dump(),
             R"({"mode":"no-wait","shares":[64,13],"algorithm":"gossip-grad",)"
-            R"("overlap":"layerwise","encoding":"int8",)"
+            R"("payload":"weights","overlap":"layerwise","encoding":"int8",)"
             R"("partners":1,"fragments":1,"period":1,"ring_paused":true})");
 }
 

@@ -31,6 +31,8 @@ struct ScriptParts {
   bool all_encode = false;             // the members have the same ScriptDeclaration::codec
   std::set<int> exact_gradients = {};  // As declared, if all members agree.
   bool forgoes_momentum = false;       // The job would mix momentum if all scripts could.
+  // All scripts keep weights and momentum in the shared memory, where the workers pack them.
+  bool all_pack = false;
 };
 
 struct ScriptView {

@@ -122,6 +122,7 @@ class TuningTest : public testing::Test {
     report.epoch = static_cast<double>(report.step * spec_.train.epochs) / total_steps_;
     report.measured_steps = std::exchange(w.starts, false) ? 0 : std::lround(done.steps);
     report.step_seconds = done.own_step() * (0.95 + 0.001 * rng_.Below(100));
+    report.step_uncontended_seconds = has_own_cores_ ? report.step_seconds : 0;
     report.step_wait_seconds = done.wait_seconds / done.steps;
     report.link_bytes_per_second = w.uplink * link_.bytes_per_second;
     report.link_round_trip_seconds = link_.round_trip_seconds;
@@ -177,6 +178,7 @@ class TuningTest : public testing::Test {
   uint64_t total_steps_ = 100000;
   LinkFacts link_;
   double busy_wait_ = 0, signs_seconds_ = 0;
+  bool has_own_cores_ = false;  // Otherwise the workers do not say how long they wait for one.
   std::string lacks_memory_;
   std::vector<ModelledWorker> workers_;
   std::vector<Event> stored_;

@@ -338,12 +338,13 @@ TEST_F(TuningTest, OnlyALongLinkHidesTheWeightsForAStep) {
 TEST_F(TuningTest, BesideAStragglerTheOtherFreshPartnersGetFullShares) {
   spec_.exchange.tune = "auto";
   spec_.workers.min = spec_.workers.max = 9;
+  has_own_cores_ = true;
   for (int i = 0; i < 5; ++i) AddWorker();
   Start();
   Train(3);
   workers_[2].step_seconds *= 2;
   Train(60);
-  EXPECT_EQ(std::ranges::count(tuning().shares, ExchangeTuning::kFullShare), 8);
+  ASSERT_EQ(std::ranges::count(tuning().shares, ExchangeTuning::kFullShare), 8);
   EXPECT_NEAR(static_cast<double>(std::ranges::min(tuning().shares)), 32, 3);
   EXPECT_EQ(views_, 1);
 }
