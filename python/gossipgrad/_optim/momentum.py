@@ -1,3 +1,4 @@
+# SPDX-License-Identifier: Apache-2.0
 """Finds the momentum that gossip mixes along with the weights. docs/design.md#momentum has the reasons."""
 
 from __future__ import annotations

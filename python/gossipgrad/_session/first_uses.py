@@ -1,3 +1,4 @@
+# SPDX-License-Identifier: Apache-2.0
 """Learns which weights each module of a model needs when its forward pass begins."""
 
 from __future__ import annotations

@@ -1,3 +1,4 @@
+# SPDX-License-Identifier: Apache-2.0
 """Asks the worker for each mix of a step just before the script needs it, so that computing hides the exchange.
 
 A step with fresh partners makes these requests, in this order: one for each bucket of the weights, `relay`, which
@@ -145,7 +146,9 @@ class Mixing:
             return
         weights = replica.model.weights.items()
         later = [each for name, each in weights if each.requires_grad and 2 * replica.offsets[name] >= self._ends[-1]]
-        self._relay_hooks = [each.register_post_accumulate_grad_hook(self._relay) for each in later[:1]]
+        if later:
+            hook = later[0].register_post_accumulate_grad_hook(self._relay)  # type: ignore[no-untyped-call]
+            self._relay_hooks = [hook]
 
     def _relay(self, *_: object) -> None:
         if not torch.compiler.is_compiling() and len(self._momentum_requests) > 1:
