@@ -16,6 +16,7 @@ from typing import Any
 
 import bits
 import parts
+import race
 import runs
 import tables
 
@@ -31,6 +32,10 @@ VERSIONS = """
 import importlib.metadata, json
 print(json.dumps({name: importlib.metadata.version(name) for name in ("torch", "torchft")}))
 """
+
+
+class AllParts(bits.Bits, race.Race):
+    """One object measures all parts, so that they share their runs."""
 
 
 def some_of(known: Collection[str]) -> Callable[[str], list[str]]:
@@ -90,7 +95,7 @@ def measure(options: argparse.Namespace) -> dict[str, Any]:
     net.check()
     python, versions = peer_python(options.peer_python)
     source = provenance.Source(options.bin, runs.ROOT)
-    benchmark = bits.Bits(
+    benchmark = AllParts(
         runs.Programs(options.bin.resolve(), python),
         str(options.text.resolve()),
         parts.QUICK if options.quick else parts.FULL,

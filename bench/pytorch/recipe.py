@@ -24,6 +24,8 @@ class Recipe:
     width: int = 128
     learning_rate: float = LEARNING_RATE  # the peak
     sleep_seconds: float = 0.0  # of worker LAST, in every step
+    gpu_seconds: float = 0.0  # that each worker sleeps before a backward pass, whatever else it has waited for
+    gpu_variation: float = 0.0  # their standard deviation as a share of their mean; they are log-normal
     min_step_seconds: float = 0.0  # a shorter step sleeps for the rest, as if it waited for a GPU
     hides_traffic: bool = True  # that sleep comes last, so that the exchange shortens it; else before the backward pass
     # With two fragments: period, delay, outer rate and momentum, as in torchft's train_diloco.py.

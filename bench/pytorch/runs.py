@@ -21,7 +21,7 @@ from harness import cluster, net, processes  # noqa: E402
 
 TIMEOUT_SECONDS = 600  # of any one wait
 POLL_SECONDS = 0.1  # torchrun's --monitor-interval
-RESTARTING = ("ddp", "ddp-fp16")
+RESTARTING = ("ddp", "ddp-fp16", "ggrun")
 
 
 class Failed(Exception):
@@ -103,6 +103,12 @@ class Run:
             variables = self.variables(host, GOSSIPGRAD_LOCAL_RANK=str(slot))
             self.cluster.host_of[name] = host
             self.cluster.spawn_worker(name, *flags, worker_id=f"{name}-{self.attempt}", variables=variables)
+        elif self.recipe.library == "ggrun":
+            python, *program = self.script("train")
+            launcher = [python, "-m", "gossipgrad.run", "--nnodes", str(self.size), "--node-rank", str(slot)]
+            launcher += ["--master-addr", self.address(1)]
+            variables = {"GOSSIPGRAD_LOCAL_RANK": str(slot), "GOSSIPGRAD_BIN": str(self.programs.bin)}
+            self.spawn(name, host, [*launcher, *program], **variables)
         else:
             self.spawn(name, host, self.script("train"), GOSSIPGRAD_LOCAL_RANK=str(slot))
 
@@ -181,9 +187,9 @@ class Run:
             ]
         )
 
-    def loss(self) -> float:
+    def loss(self, workers: int = 0) -> float:
         """Waits for the end of training, so that the evaluation takes no time from it."""
-        self.wait_for_end()
+        self.wait_for_end(workers)
         self.spawn("evaluation", 0, self.script("evaluate"))
         return float(self.result("loss.json"))
 

@@ -16,6 +16,17 @@ BITS_COLUMNS = (
 BOUNDS = {"steps": "over ", "seconds": "over ", "speedup": "under "}  # of a run that has not reached its loss
 # By part, in the order in which they run: the title, and each column's heading, key and format.
 PARTS = {
+    "race": (
+        "Time to all-reduce's loss, 16 workers",
+        (
+            ("condition", "condition", "s"),
+            ("steps", "steps", ".0f"),
+            ("final loss", "loss", ".3f"),
+            ("s a step", "step", ".2f"),
+            ("seconds", "seconds", ".0f"),
+            ("speed against DDP", "speedup", ".2f"),
+        ),
+    ),
     "bits": (f"Eight workers at {BITS} bits", BITS_COLUMNS),
     "bits_overhead": (
         f"Seconds of a job of eight workers at {OVERHEAD_BITS} bits",

@@ -10,7 +10,9 @@ SLOT.weights and SLOT.done at its end. Times are CLOCK_MONOTONIC, which all proc
 import contextlib
 import datetime
 import json
+import math
 import os
+import random
 import signal
 import sys
 import time
@@ -21,7 +23,7 @@ from typing import Any
 import gpt  # type: ignore[import-not-found]  # runs.py puts examples/pytorch on the path
 import torch
 import torch.distributed as dist
-from recipe import BATCH, LAST, WORKERS, Recipe
+from recipe import BATCH, LAST, Recipe
 from torch import Tensor, nn
 from torch.distributed.algorithms.ddp_comm_hooks.default_hooks import fp16_compress_hook, fp16_compress_wrapper
 from torch.distributed.algorithms.ddp_comm_hooks.powerSGD_hook import PowerSGDState, powerSGD_hook
@@ -54,6 +56,7 @@ class Trainer:
         self.rows = gpt.draw(rows, recipe.steps * recipe.workers * BATCH, recipe.seed)
         self.step = 0  # the one in progress
         self.progress = self.until = 0.0
+        self.gpu_times = random.Random(f"{recipe.seed} {slot}")
 
     def join(self) -> None:
         """Meets the other workers."""
@@ -78,8 +81,13 @@ class Trainer:
     def set_learning_rate(self) -> None:
         self.optimizer.param_groups[0]["lr"] = self.recipe.learning_rate * gpt.schedule(self.progress)
 
+    def wait_for_gpu(self) -> None:
+        variance = math.log1p(self.recipe.gpu_variation**2)
+        time.sleep(self.recipe.gpu_seconds * self.gpu_times.lognormvariate(-variance / 2, math.sqrt(variance)))
+
     def backward(self, samples: Tensor) -> None:
         loss = self.wrapped(self.rows[samples])
+        self.wait_for_gpu()
         if self.slot == LAST and self.recipe.sleep_seconds:
             time.sleep(self.recipe.sleep_seconds)
         if not self.recipe.hides_traffic:
@@ -138,6 +146,8 @@ class Ddp(Trainer):
             self.optimizer.load_state_dict(saved["optimizer"])
             self.step = saved["step"]
         store = f"file://{self.directory}/store-{os.environ['BENCH_ATTEMPT']}"
+        if dist.is_torchelastic_launched():
+            store = "env://"
         dist.init_process_group("gloo", store, TIMEOUT, self.recipe.workers, self.slot)
         # One bucket for PowerSGD: over gloo, the chained collectives of several would overtake each other.
         cap = 1000 if self.recipe.library == "powersgd" else None
@@ -178,7 +188,7 @@ class Torchft(Trainer):
             pg=group,
             load_state_dict=self.load_state,
             state_dict=lambda: {"model": self.model.state_dict(), "optimizer": self.optimizer.state_dict()},
-            min_replica_size=WORKERS - 1,
+            min_replica_size=self.recipe.workers - 1,
             rank=0,
             world_size=1,
             store_addr=address,
@@ -275,6 +285,7 @@ TRAINERS: dict[str, type[Trainer]] = {
     "gossipgrad": GossipGrad,
     "ddp": Ddp,
     "ddp-fp16": Ddp,
+    "ggrun": Ddp,
     "powersgd": Ddp,
     "torchft": Torchft,
     "torchft-diloco": Diloco,
@@ -301,7 +312,7 @@ def train(recipe: Recipe, directory: Path) -> None:
 def evaluate(recipe: Recipe, directory: Path) -> None:
     """The validation loss of the workers' mean model."""
     rows = gpt.draw(gpt.read(Path(recipe.text))[1], VALIDATION_ROWS, 0)
-    workers = [torch.load(directory / f"{slot}.weights") for slot in range(recipe.workers)]
+    workers = [torch.load(done.with_suffix(".weights")) for done in sorted(directory.glob("*.done"))]
     model = gpt.GPT(recipe.width)
     nn.utils.vector_to_parameters(torch.stack(workers).mean(0), model.parameters())
     with torch.no_grad():

@@ -165,7 +165,7 @@ def main() -> int:
     text = f"{table}\n\n{provenance.in_words([entry])}"
     print(text)
     if options.record:
-        part = "prices" if options.prices else options.length
+        part = "prices" if options.prices else "weights-" * options.weights_only + options.length
         page.update(ROOT / "docs/benchmarks/quality.md", "quality", {part: text})
     return 0
 
