@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/exchange/messaging/packed_codec.h"
 
+#include <algorithm>
 #include <cmath>
-#include <cstring>
 #include <limits>
 #include <memory>
+#include <span>
 #include <vector>
 
 #include "core/rng.h"
@@ -74,8 +75,10 @@ TEST(PackedCodec, TwoReplicasMeetWithinAStepOfInt8AndKeepTheirSum) {
 }
 
 TEST(PackedCodec, EqualReplicasSendEqualMessages) {
-  EXPECT_EQ(std::memcmp(PackedReplica(1).Encode(0).data(), PackedReplica(1).Encode(0).data(), 1000),
-            0);
+  const std::vector<float> first = PackedReplica(1).Encode(0);
+  const std::vector<float> second = PackedReplica(1).Encode(0);
+  EXPECT_TRUE(
+      std::ranges::equal(std::as_bytes(std::span(first)), std::as_bytes(std::span(second))));
 }
 
 TEST(PackedCodec, MeasuresNormsAndDistances) {
