@@ -102,11 +102,13 @@ class Pretrained(nn.Module):
 
     def __init__(self) -> None:
         super().__init__()
-        self.model = importlib.import_module("transformers").AutoModelForCausalLM.from_pretrained(self.NAME)
-        self.model.requires_grad_(False).transformer.h[-2:].requires_grad_()
+        whole = importlib.import_module("transformers").AutoModelForCausalLM.from_pretrained(self.NAME)
+        # The simulation trains a copy of every parameter for each replica, so the frozen rest is no submodule.
+        self.blocks = whole.requires_grad_(False).transformer.h[-2:]
+        self.compute = whole.__call__
 
     def forward(self, rows: Tensor) -> Tensor:
-        loss: Tensor = self.model(rows, labels=rows).loss
+        loss: Tensor = self.compute(rows, labels=rows).loss
         return loss
 
 
