@@ -7,7 +7,7 @@ import importlib
 import os
 import sys
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import torch
@@ -95,6 +95,39 @@ def test_accuracy(model: nn.Module) -> float:
     return 100 * float((model.get_submodule("layers")(pixels).argmax(1) == labels).float().mean())
 
 
+class Pretrained(nn.Module):
+    """Trains the last two blocks of distilgpt2, which have 14 million weights, without dropout."""
+
+    NAME = "distilbert/distilgpt2"
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.model = importlib.import_module("transformers").AutoModelForCausalLM.from_pretrained(self.NAME)
+        self.model.requires_grad_(False).transformer.h[-2:].requires_grad_()
+
+    def forward(self, rows: Tensor) -> Tensor:
+        loss: Tensor = self.model(rows, labels=rows).loss
+        return loss
+
+
+@functools.cache
+def tokens() -> tuple[Tensor, Tensor]:
+    """Returns the start of text() in rows of 32 tokens, for training and for validation."""
+    tokenizer = importlib.import_module("transformers").AutoTokenizer.from_pretrained(Pretrained.NAME)
+    words = bytes(text()[0][:8000].flatten().tolist()).decode(errors="ignore").split()
+    rows = torch.tensor(tokenizer(" ".join(words), verbose=False).input_ids).unfold(0, 32, 32)
+    return rows[torch.arange(len(rows)) % 64 > 0], rows[::64]
+
+
+def fine_tuning(seed: int, rates: list[float]) -> Training:
+    return replace(
+        transformer(seed, rates),
+        model=Pretrained(),
+        batches=lambda step: (gpt.draw(tokens()[0], 8, seed * 10**6 + step),),
+    )
+
+
+FINE_TUNING = Model(fine_tuning, lambda model: float(model(tokens()[1])), "loss", min, 40, 5e-4)
 MODELS = {
     "transformer": Model(transformer, validation_loss, "loss", min, 300, 0.02),
     "batch-norm": Model(classifier, test_accuracy, "accuracy, %", max, 200, 0.1),
