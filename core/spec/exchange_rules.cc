@@ -126,12 +126,14 @@ void CheckHypercube(const JobSpec& spec, std::vector<FieldError>& out) {
 }
 
 // Nothing pulls replicas together that share only gradients. docs/benchmarks/convergence.md#ablations.
-void CheckPartnerGradients(const JobSpec& spec, std::vector<FieldError>& out) {
+bool DivergesWithGradients(const JobSpec& spec) {
   const ExchangePlan plan = PlanOf(spec.exchange);
-  if (!plan.partner_gradients || plan.grouped || spec.exchange.average_every > 0 ||
-      spec.workers.min < kDivergingWorkers) {
-    return;
-  }
+  return plan.partner_gradients && !plan.grouped && spec.exchange.average_every <= 0 &&
+         spec.workers.min >= kDivergingWorkers;
+}
+
+void CheckPartnerGradients(const JobSpec& spec, std::vector<FieldError>& out) {
+  if (!DivergesWithGradients(spec)) return;
   out.push_back({"spec.exchange.payload",
                  absl::StrCat("gradients alone lets the replicas drift apart, and with ",
                               kDivergingWorkers, " workers or more the training diverges"),
@@ -293,7 +295,8 @@ void WarnOfPayload(const JobSpec& spec, std::vector<FieldError>& out) {
   if (AlgorithmOf(exchange.algorithm).sends != Algorithm::Sends::kAnyPayload ||
       spec.workers.max <= 1)
     return;
-  if (exchange.payload == "gradients" && exchange.average_every == 0) {
+  if (exchange.payload == "gradients" && exchange.average_every == 0 &&
+      !DivergesWithGradients(spec)) {
     out.push_back({"spec.exchange.payload",
                    "gradients alone lets the replicas drift apart, which can end in divergence",
                    "use weights, or set spec.exchange.average_every (for example 50)"});
