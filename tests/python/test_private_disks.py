@@ -38,28 +38,54 @@ def test_an_exception_fails_the_job_only_if_all_workers_have_it(team, tmp_path):
     team.await_log("all", "Traceback")
 
 
-@pytest.mark.parametrize("loses_writer", [True, pytest.param(False, marks=pytest.mark.long)])
-def test_tracked_weights_outlive_the_writer_and_its_lost_file_is_named(team, tmp_path, loses_writer):
+def submit_keeps_best(team, slow, *flags):
+    """Returns the best model's bias and the machine that has saved it, once the others know of that file."""
     shutil.copy(ROOT / "tests/python/scripts/keeps_best.py", team.project)
-    slow = tmp_path / "slow"
     slow.touch()
-    team.submit("job", [sys.executable, "keeps_best.py", slow], "--workers", 2, model__output="out")
+    team.submit("job", [sys.executable, "keeps_best.py", slow], "--workers", 2, *flags, model__output="out")
     bias = team.await_log("job", r"the best bias is (\S+)")[1]
     (writer,) = (name for name in ("box1", "box2") if "the best bias" in team.log_of(name).read_text())
     team.await_log("job", "epoch 1 ends")
-    if loses_writer:
-        team.kill(writer)
-    slow.unlink()
+    return float(bias), writer
+
+
+def warnings_of(team):
+    # A kill within job.agree() earns the survivor a warning of its own.
+    return [warning for warning in team.events("job", "ScriptWarning") if "job.agree()" not in warning]
+
+
+def test_tracked_weights_outlive_the_writer_and_its_lost_file_is_named(team, tmp_path):
+    (team.project / "out").mkdir()
+    (team.project / "out/best.pt").write_text("pulled from an earlier job")
+    bias, writer = submit_keeps_best(team, tmp_path / "slow")
+    team.kill(writer)
+    (tmp_path / "slow").unlink()
     team.ggctl("wait", "job")
     team.ggctl("model", "pull", "job")
-    assert load_file(tmp_path / "out/final.safetensors")["bias"].item() == float(bias)
-    assert (tmp_path / "out/best.pt").exists() != loses_writer
-    warnings = [warning.partition(",")[0] for warning in team.events("job", "ScriptWarning")]
-    if loses_writer:
-        # A kill within job.agree() earns the survivor a warning of its own.
-        assert [warning for warning in warnings if "job.agree()" not in warning] == ["model.output lacks best.pt"]
-    else:
-        assert not warnings
+    assert load_file(tmp_path / "out/final.safetensors")["bias"].item() == bias
+    (warning,) = warnings_of(team)
+    assert warning.startswith("model.output lacks best.pt, which")
+    assert "The best.pt in it is an older one" in warning
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("replaces_machines", [True, False])
+def test_a_checkpoint_remembers_the_writers_files(team, tmp_path, replaces_machines):
+    bias, writer = submit_keeps_best(team, tmp_path / "slow", "--upload-checkpoints")
+    team.ggctl("pause", "job", "--wait")
+    if replaces_machines:
+        for old, new in (("box1", "box3"), ("box2", "box4")):
+            team.kill(old)
+            team.add_worker(new)
+    (tmp_path / "slow").unlink()
+    team.ggctl("resume", "job")
+    team.ggctl("wait", "job")
+    team.ggctl("model", "pull", "job")
+    assert load_file(tmp_path / "out/final.safetensors")["bias"].item() == bias
+    is_kept = "epoch 199 ends" in team.log_of(writer).read_text()  # The same machine is rank 0 again.
+    assert (tmp_path / "out/best.pt").exists() == is_kept
+    expected = [] if is_kept else ["model.output lacks best.pt"]
+    assert [warning.partition(",")[0] for warning in warnings_of(team)] == expected
 
 
 @pytest.mark.long

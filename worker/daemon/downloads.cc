@@ -42,6 +42,14 @@ absl::Status UnpackVerified(const std::string& archive, const std::string& sha25
   return UnpackArchive(archive, directory);
 }
 
+// Returns the last change of the inode, since a copy or a move may keep a file's own time. For a
+// missing file it returns the Unix epoch.
+absl::Time ChangeTimeOf(const fs::path& file) {
+  struct stat about = {};
+  return lstat(file.c_str(), &about) == 0 ? absl::TimeFromTimespec(about.st_ctim)
+                                          : absl::UnixEpoch();
+}
+
 CheckpointId NewestIn(const std::string& directory) {
   for (const StoredCheckpoint& checkpoint : ListCheckpoints(directory)) {
     if (!checkpoint.replicas.empty()) return checkpoint.id;
@@ -78,7 +86,6 @@ absl::Status InstallArchive(const FileClientOptions& options, const std::string&
   return absl::OkStatus();
 }
 
-// It goes by the last change of the inode, since a copy or a move may keep a file's own time.
 absl::Status MarkJobStart(const std::string& job_directory) {
   const fs::path mark = fs::path(job_directory) / kInstalledMark;
   if (std::error_code ignored; fs::exists(mark, ignored)) return absl::OkStatus();
@@ -86,14 +93,13 @@ absl::Status MarkJobStart(const std::string& job_directory) {
   return platform::FillFile(mark, 0600, [](platform::AppendToFile) { return absl::OkStatus(); });
 }
 
+absl::Time JobStartIn(const std::string& job_directory) {
+  return ChangeTimeOf(fs::path(job_directory) / kInstalledMark);
+}
+
 bool IsWrittenByJob(const std::string& path, const std::string& job_directory) {
-  const auto changed = [](const fs::path& file) {
-    struct stat about = {};
-    return lstat(file.c_str(), &about) == 0 ? absl::TimeFromTimespec(about.st_ctim)
-                                            : absl::InfinitePast();
-  };
-  return changed(path) > std::max(changed(fs::path(job_directory) / kInstalledMark),
-                                  changed(SetupMarkIn(job_directory)));
+  return ChangeTimeOf(path) >
+         std::max(JobStartIn(job_directory), ChangeTimeOf(SetupMarkIn(job_directory)));
 }
 
 void CollectJobDirectories(const FileClientOptions& options, const std::string& job_directories) {

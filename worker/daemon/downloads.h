@@ -7,6 +7,7 @@
 
 #include <string>
 #include "absl/status/status.h"
+#include "absl/time/time.h"
 #include "core/spec/job_spec.h"
 #include "files/client.h"
 
@@ -17,6 +18,10 @@ absl::Status InstallArchive(const FileClientOptions& options, const std::string&
 
 // For a job without an archive: files that exist at the first call count as part of its input.
 absl::Status MarkJobStart(const std::string& job_directory);
+
+// Returns when InstallArchive or MarkJobStart first succeeded, by the disk's clock, or the Unix
+// epoch if neither has.
+absl::Time JobStartIn(const std::string& job_directory);
 
 // Whether the file exists, and did not come with the job's archive or set-up.
 bool IsWrittenByJob(const std::string& path, const std::string& job_directory);

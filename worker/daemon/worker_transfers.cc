@@ -168,6 +168,11 @@ std::string WorkerTransfers::OutputToDeliver() {
   return job.must_deliver ? job.output : "";
 }
 
+absl::Time WorkerTransfers::OutputSince() {
+  const Assignment job = assignment();
+  return job.must_deliver ? JobStartIn(job.job_directory) : absl::UnixEpoch();
+}
+
 void WorkerTransfers::MarkProgramStart() {
   const Assignment job = assignment();
   if (!job.output.empty() && !options_.job_directories.empty())

@@ -29,7 +29,7 @@ struct ScriptHost {
   AttachedScript* attached = nullptr;  // takes the place of the job's command; outlives the jobs
   std::function<WorkerSignal()> worker_signal = nullptr;  // as in ScriptLaunch
   std::string host = {};                                  // at which other workers reach this one
-  WorkerTransfers* transfers = nullptr;                   // for the checkpoints of DDP programs
+  WorkerTransfers* transfers = nullptr;                   // for outputs and DDP checkpoints
   absl::Duration grace = absl::ZeroDuration();            // as in ScriptLaunch
   bool has_tls = false;                                   // as in DdpHost
   std::function<void(const std::string&)> on_site = nullptr;  // likewise

@@ -10,6 +10,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "absl/time/time.h"
 #include "worker/script/process/process.h"
 #include "worker/train/workload.h"
 
@@ -28,6 +29,7 @@ struct ScriptOptions {
   std::function<absl::Status()> may_continue;          // an error when the job is stopped
   std::function<absl::Status()> may_wait_for_members;  // as in WorkloadRequest
   std::string cache_dir = {};                          // "" = none
+  absl::Time output_since = absl::UnixEpoch();  // files of the output from before are not the job's
 };
 
 // Returns when the script has declared its model and asks for its first step.

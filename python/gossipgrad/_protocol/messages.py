@@ -107,6 +107,7 @@ class Hello(TypedDict, total=False):
     final_average: bool
     identical_replicas: bool
     output_directory: str
+    output_since_ns: int
     traits: bool
     reports: bool
     lanes: bool

@@ -65,10 +65,11 @@ class State:
         self.replica = Replica(model, mixes_statistics)
         self.momentum = Momentum(model.weights, model.optimizers, model.overrides.adam_correction)
         self.edits = Edits(self.replica)
-        self.output = OutputFiles(hello.get("output_directory", ""), warn)
+        self.output = OutputFiles(hello.get("output_directory", ""), hello.get("output_since_ns", 0), warn)
         self.unmixed = Unmixed(model, mixes_statistics, script.unshared)
         self.later = later = LaterOptimizers(model.optimizers, model.names)
         stored = [*script.stored, Part("later optimizers", later.state_dict, later.load_state_dict)]
+        stored.append(Part("output files", self.output.listing, self.output.resume))
         self.extras = Extras(model, script.tracked, stored, self.unmixed, is_first=hello["rank"] == 0)
         self.schedulers = Schedulers(model.optimizers, script.tracked, script.paces, clock.planned)
         self.epoch = self.order_seed = 0
@@ -107,6 +108,7 @@ class State:
         """The states that travel from or to rank 0 before the next step."""
         self._after_epoch = after_epoch = self._clock.ended_epoch
         self._steps += stepped
+        self.output.is_writer = is_writer
         changing = self.unmixed.end_step(after_epoch is not None)
         # Rank 0 alone may have changed one. The others wait to hear of that where they have just met anyway.
         met = after_epoch is not None or self._hello.get("identical_replicas")

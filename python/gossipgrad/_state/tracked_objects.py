@@ -60,7 +60,7 @@ class Tracked:
     def dump(self, after_epoch: int | None) -> bytearray:
         began = time.monotonic()
         post = {**self.state(), "after_epoch": after_epoch, "checks": self._checks.facts(), "omitted": self._omitted}
-        post["output"] = self._output.names()
+        post["output"] = self._output.listing()
         for key in post["states"].keys() & self._omitted:
             post["states"][key] = _packed(None)
         file = safetensors.dumps(post)
@@ -88,7 +88,8 @@ class Tracked:
     def receive(self, file: bytearray) -> None:
         self._post = safetensors.loads(file)
         self._checks.compare_updates(self._post["checks"])
-        self._output.note(self._post.get("output", ()))
+        if "output" in self._post:  # a rank 0 of 0.5.0 sends none
+            self._output.receive(self._post["output"])
 
     def begin_step(self, epoch: int, comparable: bool, has_epochs: bool) -> None:
         """`comparable`: this is the epoch's first step, and all workers have taken the same steps."""
