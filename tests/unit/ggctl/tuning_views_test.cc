@@ -2,9 +2,11 @@
 //
 // What ggctl shows of a job's tuning.
 #include "ggctl/output/tables.h"
+#include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "proto/codec/job_spec_codec.h"
 #include "proto/json/documents.h"
+#include "tests/unit/ggctl/verbs_fixture.h"
 
 namespace gg {
 namespace {
@@ -17,6 +19,19 @@ TEST(TuningViews, TheLineNamesWhatDepartsFromTheSpec) {
   EXPECT_EQ(TuningText(job), "no-wait (shares of the samples by rank: 64 13), sample ring paused");
   job.mutable_spec()->mutable_script()->add_command("train.py");
   EXPECT_EQ(TuningText(job), "no-wait (shares of the samples by rank: 64 13)");
+}
+
+using TuningVerbsTest = VerbsTest;
+
+TEST_F(TuningVerbsTest, DescribeSaysThatTheTuningOverridesTheSpec) {
+  gossipgrad::v1::Job tuned = RunningJob("tuned");
+  *tuned.mutable_tuning() = ToProto(ExchangeTuning{.encoding = "int8"});
+  fake_.AddJob(tuned);
+  fake_.AddJob(RunningJob("plain"));
+  ASSERT_EQ(Ggctl({"describe", "job", "tuned"}), 0);
+  EXPECT_THAT(out(), ::testing::HasSubstr("\nSpec:      as submitted; Tuning, above, overrides"));
+  ASSERT_EQ(Ggctl({"describe", "job", "plain"}), 0);
+  EXPECT_THAT(out(), ::testing::HasSubstr("\nSpec:\n"));
 }
 
 TEST(TuningViews, JsonHasTheEffectiveValues) {
