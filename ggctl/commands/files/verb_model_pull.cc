@@ -16,6 +16,7 @@
 #include "ggctl/commands/verb.h"
 #include "ggctl/input/option_checks.h"
 #include "ggctl/output/format.h"
+#include "ggctl/output/views/script_job.h"
 #include "platform/file.h"
 #include "proto/json/documents.h"
 
@@ -117,6 +118,7 @@ absl::Status PullModelOf(Session& session, const std::string& name, const std::s
   } else if (job->state() != gossipgrad::v1::JOB_STATE_SUCCEEDED && !model->is_final()) {
     session.Warn("the job has not succeeded, so its files may be incomplete");
   }
+  for (const std::string& warning : ScriptWarnings(*job)) session.Warn(warning);
   return PullModel(session, client, *model, path, ShardsOf(*model, artifacts, job->restarts()));
 }
 
