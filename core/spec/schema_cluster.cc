@@ -126,8 +126,8 @@ std::vector<Field> ClusterFields() {
              "soonest. "
              "If the job sets none of these but `payload`, nor `algorithm`, a slow link may also "
              "get sign-mean. "
-             "An event states the choice and its price in steps. Fields that you set stay as they "
-             "are. Nothing is tuned "
+             "An event states each change from the defaults, and its price in steps. Fields that "
+             "you set stay as they are. Nothing is tuned "
              "with `train.deterministic`, payload gradients, schedule hierarchical or an outer "
              "optimizer. Script jobs default to auto."),
       Words("spec.exchange.tune_except", GG_REF(exchange.tune_except),
