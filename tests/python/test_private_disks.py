@@ -4,6 +4,7 @@
 import os
 import re
 import shutil
+import subprocess
 import sys
 
 import pytest
@@ -61,11 +62,14 @@ def test_tracked_weights_outlive_the_writer_and_its_lost_file_is_named(team, tmp
     team.kill(writer)
     (tmp_path / "slow").unlink()
     team.ggctl("wait", "job")
-    team.ggctl("model", "pull", "job")
+    pull = [team.ggctl_path, "model", "pull", "job"]
+    environment = team.environment | team.home("admin")
+    pulled = subprocess.run(pull, env=environment, cwd=tmp_path, capture_output=True, text=True, check=True, timeout=180)
     assert load_file(tmp_path / "out/final.safetensors")["bias"].item() == bias
     (warning,) = warnings_of(team)
     assert warning.startswith("model.output lacks best.pt, which")
-    assert "The best.pt in it is an older one" in warning
+    assert "The best.pt in it is another version" in warning
+    assert warning in pulled.stderr
 
 
 @pytest.mark.long

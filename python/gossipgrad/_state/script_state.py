@@ -69,7 +69,7 @@ class State:
         self.unmixed = Unmixed(model, mixes_statistics, script.unshared)
         self.later = later = LaterOptimizers(model.optimizers, model.names)
         stored = [*script.stored, Part("later optimizers", later.state_dict, later.load_state_dict)]
-        stored.append(Part("output files", self.output.listing, self.output.resume))
+        stored.append(Part("output files", self.output.listing, self.output.receive))
         self.extras = Extras(model, script.tracked, stored, self.unmixed, is_first=hello["rank"] == 0)
         self.schedulers = Schedulers(model.optimizers, script.tracked, script.paces, clock.planned)
         self.epoch = self.order_seed = 0
