@@ -63,8 +63,8 @@ def test_tracked_weights_outlive_the_writer_and_its_lost_file_is_named(team, tmp
     (tmp_path / "slow").unlink()
     team.ggctl("wait", "job")
     pull = [team.ggctl_path, "model", "pull", "job"]
-    environment = team.environment | team.home("admin")
-    pulled = subprocess.run(pull, env=environment, cwd=tmp_path, capture_output=True, text=True, check=True, timeout=180)
+    admin = team.environment | team.home("admin")
+    pulled = subprocess.run(pull, env=admin, cwd=tmp_path, capture_output=True, text=True, check=True, timeout=180)
     assert load_file(tmp_path / "out/final.safetensors")["bias"].item() == bias
     (warning,) = warnings_of(team)
     assert warning.startswith("model.output lacks best.pt, which")

@@ -68,9 +68,9 @@ std::string Describe(v1::Job job, bool wide, bool all) {
     absl::StrAppend(&out, "Program:   ", absl::StrJoin(facts, "; ", absl::PairFormatter(" ")),
                     "\n");
   const JobSpec spec = FromProto(job.spec());
-  absl::StrAppend(&out, "Spec:",
-                  job.has_tuning() ? "      as submitted; Tuning, above, overrides it\n" : "\n",
-                  Indented(JsonToYaml(WithoutIdleDdpFields(spec, SpecToJson(spec)))));
+  absl::StrAppend(
+      &out, "Spec:", job.has_tuning() ? "      as submitted; Tuning, above, overrides it\n" : "\n",
+      Indented(JsonToYaml(WithoutIdleDdpFields(spec, SpecToJson(spec)))));
 
   if (job.has_result()) absl::StrAppend(&out, "Result:\n", Indented(Summary(job)));
   if (wide && job.result().phase_seconds_size() > 0)
