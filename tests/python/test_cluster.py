@@ -175,6 +175,7 @@ def test_fast_workers_take_over_the_samples_of_a_straggler(tmp_path, fields):
                 "--norm",
             ),
             3,
+            workers__straggler_factor=1.5,  # Busy cores add the same time to the steps of all workers.
             **fields,
         )
         status = cluster.outcome("job")
