@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/daemon/downloads.h"
 
-#include <sys/stat.h>
 #include <algorithm>
 #include <cstdint>
 #include <filesystem>
@@ -40,14 +39,6 @@ absl::Status UnpackVerified(const std::string& archive, const std::string& sha25
   GG_ASSIGN_OR_RETURN(const std::string actual, reader.Hash());
   if (actual != sha256) return absl::DataLossError("the archive is corrupt: SHA-256 mismatch");
   return UnpackArchive(archive, directory);
-}
-
-// Returns the last change of the inode, since a copy or a move may keep a file's own time. For a
-// missing file it returns the Unix epoch.
-absl::Time ChangeTimeOf(const fs::path& file) {
-  struct stat about = {};
-  return lstat(file.c_str(), &about) == 0 ? absl::TimeFromTimespec(about.st_ctim)
-                                          : absl::UnixEpoch();
 }
 
 CheckpointId NewestIn(const std::string& directory) {
@@ -93,13 +84,14 @@ absl::Status MarkJobStart(const std::string& job_directory) {
   return platform::FillFile(mark, 0600, [](platform::AppendToFile) { return absl::OkStatus(); });
 }
 
-absl::Time JobStartIn(const std::string& job_directory) {
-  return ChangeTimeOf(fs::path(job_directory) / kInstalledMark);
+int64_t JobStartNanosIn(const std::string& job_directory) {
+  return ChangedNanosOf(fs::path(job_directory) / kInstalledMark);
 }
 
+// It goes by the last change of the inode, since a copy or a move may keep a file's own time.
 bool IsWrittenByJob(const std::string& path, const std::string& job_directory) {
-  return ChangeTimeOf(path) >
-         std::max(JobStartIn(job_directory), ChangeTimeOf(SetupMarkIn(job_directory)));
+  return ChangedNanosOf(path) >
+         std::max(JobStartNanosIn(job_directory), ChangedNanosOf(SetupMarkIn(job_directory)));
 }
 
 void CollectJobDirectories(const FileClientOptions& options, const std::string& job_directories) {

@@ -5,9 +5,9 @@
 #ifndef GOSSIPGRAD_WORKER_DAEMON_DOWNLOADS_H_
 #define GOSSIPGRAD_WORKER_DAEMON_DOWNLOADS_H_
 
+#include <cstdint>
 #include <string>
 #include "absl/status/status.h"
-#include "absl/time/time.h"
 #include "core/spec/job_spec.h"
 #include "files/client.h"
 
@@ -19,9 +19,9 @@ absl::Status InstallArchive(const FileClientOptions& options, const std::string&
 // For a job without an archive: files that exist at the first call count as part of its input.
 absl::Status MarkJobStart(const std::string& job_directory);
 
-// Returns when InstallArchive or MarkJobStart first succeeded, by the disk's clock, or the Unix
-// epoch if neither has.
-absl::Time JobStartIn(const std::string& job_directory);
+// Returns when InstallArchive or MarkJobStart first succeeded, as Unix time by the disk's clock, or
+// 0 if neither has.
+int64_t JobStartNanosIn(const std::string& job_directory);
 
 // Whether the file exists, and did not come with the job's archive or set-up.
 bool IsWrittenByJob(const std::string& path, const std::string& job_directory);

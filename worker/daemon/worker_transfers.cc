@@ -168,9 +168,9 @@ std::string WorkerTransfers::OutputToDeliver() {
   return job.must_deliver ? job.output : "";
 }
 
-absl::Time WorkerTransfers::OutputSince() {
+int64_t WorkerTransfers::OutputSinceNanos() {
   const Assignment job = assignment();
-  return job.must_deliver ? JobStartIn(job.job_directory) : absl::UnixEpoch();
+  return job.must_deliver ? JobStartNanosIn(job.job_directory) : 0;
 }
 
 void WorkerTransfers::MarkProgramStart() {

@@ -71,8 +71,8 @@ class WorkerTransfers final : public JobTransfers {
   absl::Status DivideOutput(const OutputDivision& division);
   // Returns the output if it would be lost with this machine, or "".
   std::string OutputToDeliver();
-  // Returns when the job came to the disk of that output, or the Unix epoch if there is none.
-  absl::Time OutputSince();
+  // Returns when the job came to the disk of that output, as Unix time, or 0 if there is none.
+  int64_t OutputSinceNanos();
 
   // These two are for the present job's own transfers.
   FileClientOptions ClientOfJob() { return ClientFor(assignment().access, absl::OkStatus); }

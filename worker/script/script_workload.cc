@@ -82,7 +82,7 @@ class ScriptWorkload final : public Workload {
          {"traits", spec.script.mismatch != "ignore"},
          {"final_average", spec.exchange.final_average},
          {"output_directory", OutputDirectoryOf(spec)},
-         {"output_since_ns", absl::ToUnixNanos(options_.output_since)},
+         {"output_since_ns", options_.output_since_nanos},
          // A job that resumes another must not repeat its random numbers.
          {"view", options_.view + (resumed.empty() ? 0
                                                    : StableHash(spec.script.archive.empty()

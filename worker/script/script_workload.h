@@ -10,7 +10,6 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "absl/time/time.h"
 #include "worker/script/process/process.h"
 #include "worker/train/workload.h"
 
@@ -29,7 +28,7 @@ struct ScriptOptions {
   std::function<absl::Status()> may_continue;          // an error when the job is stopped
   std::function<absl::Status()> may_wait_for_members;  // as in WorkloadRequest
   std::string cache_dir = {};                          // "" = none
-  absl::Time output_since = absl::UnixEpoch();  // files of the output from before are not the job's
+  int64_t output_since_nanos = 0;  // Unix time; older files of the output are not the job's
 };
 
 // Returns when the script has declared its model and asks for its first step.

@@ -44,8 +44,7 @@ class OutputFiles:
         inode = os.stat(directory).st_ino if os.path.isdir(self._directory) else 0
         self._origin = f"{since}-{inode}"  # Workers of one host may get a job in the same tick of the disk's clock.
         self._received = Listing(origin=self._origin, saved={}, lost={})
-        self._lacking: _Checksums = {}
-        self._times_when_lacking: dict[str, int] = {}
+        self._lacking: dict[str, tuple[int, int]] = {}  # rank 0's checksum, and the change time of the file here
         self.is_writer = False
 
     def listing(self) -> Listing:
@@ -64,8 +63,11 @@ class OutputFiles:
         self._received = listing
         # In this very directory, the script itself has made every change since.
         files = listing["lost"] if listing["origin"] == self._origin else listing["lost"] | listing["saved"]
-        self._lacking = {path: checksum for path, checksum in files.items() if self._checksum(path) != checksum}
-        self._times_when_lacking = {path: self._change_time(path) for path in self._lacking}
+        self._lacking = {
+            path: (checksum, self._change_time(path))
+            for path, checksum in files.items()
+            if self._checksum(path) != checksum
+        }
 
     def warn_of_lost(self) -> None:
         """Rank 0 calls this when training ends. Until then its script may save the same files again."""
@@ -84,8 +86,7 @@ class OutputFiles:
         )
 
     def _lost(self) -> _Checksums:
-        times = self._times_when_lacking
-        return {path: checksum for path, checksum in self._lacking.items() if self._change_time(path) == times[path]}
+        return {path: checksum for path, (checksum, time) in self._lacking.items() if self._change_time(path) == time}
 
     def _paths(self) -> Iterator[str]:
         for parent, directories, names in os.walk(self._directory):
