@@ -62,7 +62,7 @@ def distance(make, replicas, batch, is_used=lambda _: True):
     torch.manual_seed(0)
     weights = [torch.nn.Parameter(torch.ones(8, 8)) for _ in range(16)]
     smoothing = Smoothing(optimizer := make(weights), pytest.fail)
-    SecondMoment(optimizer, smoothing.averages).workers = smoothing.workers = replicas
+    SecondMoment(optimizer).workers = smoothing.workers = replicas
     for step in range(300):
         for weight in weights:
             parts = [0.2 + torch.randn(8, 8) for _ in range(batch) if is_used(step)]
@@ -85,6 +85,15 @@ def test_a_replica_moves_as_far_as_with_the_mean_gradient(make, is_used):
     ddp = distance(make, 1, 4, is_used)
     assert distance(make, 4, 1, is_used) == pytest.approx(ddp, rel=0.2)
     assert distance(make, 1, 1, is_used) < 0.6 * ddp
+
+
+def test_a_nan_does_not_stay_in_the_average_of_the_gradients():
+    weight = torch.nn.Parameter(torch.ones(2))
+    Smoothing(optimizer := torch.optim.Rprop([weight]), pytest.fail).workers = 4
+    for value in (torch.nan, 1.0):
+        weight.grad = torch.full((2,), value)
+        optimizer.step()
+    assert weight.grad.isfinite().all()
 
 
 def test_rarely_used_rows_are_named_once():

@@ -9,7 +9,7 @@ step(), it is p times that, and the learning rate √p times the script's. Outsi
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Container
+from collections.abc import Callable
 from typing import Any
 
 import torch
@@ -47,9 +47,8 @@ class SecondMoment:
     workers: the p to match.
     """
 
-    def __init__(self, optimizer: torch.optim.Optimizer, smoothed: Container[torch.Tensor] = ()) -> None:
-        """The gradients of the `smoothed` parameters have DDP's noise already."""
-        self.workers, self._smoothed = 1.0, smoothed
+    def __init__(self, optimizer: torch.optim.Optimizer) -> None:
+        self.workers = 1.0
         self._settings: list[tuple[dict[str, Any], dict[str, Any]]] = []  # groups, with the script's own values
         self._scaled: list[tuple[list[torch.Tensor], Any]] = []  # second moments, with their factor
         self._filled: set[torch.Tensor] = set()  # step counts that need not be read again: that may wait for a GPU
@@ -114,7 +113,7 @@ class SecondMoment:
             factor = torch.where(found_inf.any(), _SKIPPED_SCALE, scale).to(moments[0])
         torch._foreach_mul_(moments, factor)
         self._scaled.append((moments, factor))
-        first = [shard(w.grad if w in self._smoothed else state["exp_avg"]) for w, state in zip(weights, states)]
+        first = [shard(state["exp_avg"]) for state in states]
         second = [shard(state["exp_avg_sq"]) for state in states]
         torch._foreach_addcmul_(second, first, first, (scale - 1) * (1 - beta2) / beta2)
 

@@ -77,6 +77,8 @@ class Smoothing:
             torch._foreach_mul_(gradients, share)
             torch._foreach_add_(gradients, averages, alpha=1 - share)
             torch._foreach_copy_(averages, gradients)
+            for average in averages:  # A NaN would outlive the recovery of the replica.
+                average.nan_to_num_(0.0, 0.0, 0.0)
 
     def _takes(self, weight: torch.Tensor, always: bool) -> bool:
         pause = self._steps - self._used_at.get(weight, 0)

@@ -54,7 +54,7 @@ class Updates:
                 self._momentum.adopt(inner)
                 inner.register_step_pre_hook(self.mixing.before_optimizer)
             smoothing = Smoothing(inner, self._warn)
-            second_moment = SecondMoment(inner, smoothing.averages)
+            second_moment = SecondMoment(inner)
             self._corrections.update([smoothing, second_moment])
             if self.mixing and self._momentum.is_mixed_for(inner):
                 self._with_mixed_momentum.add(second_moment)
