@@ -141,7 +141,8 @@ struct ExchangeSpec {
   int64_t fragments = 1;              // parts of the model, of which one travels at a time
   std::string tune = "none";          // none | auto: the coordinator fits the exchange to the links
   std::vector<std::string> tune_except = {};  // of kTunableFields
-  std::string outer_optimizer = "none";       // none | nesterov | heavy-ball: behind each average
+  double max_loss_gap = 0.05;  // nats above all-reduce, at most, for a setting that `tune` chooses
+  std::string outer_optimizer = "none";  // none | nesterov | heavy-ball: behind each average
   double outer_learning_rate = 0.7;
   double outer_momentum = 0.9;
   int64_t group_size = 0;  // hybrid: workers that split the linear layers; 0 = by the formula

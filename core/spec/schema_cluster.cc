@@ -134,6 +134,12 @@ std::vector<Field> ClusterFields() {
             "Fields that `tune` leaves alone, out of algorithm, overlap, encoding, fragments, "
             "period and payload. "
             "ggctl adds those that the job file or --set names."),
+      Float("spec.exchange.max_loss_gap", GG_REF(exchange.max_loss_gap), "nats", From(0, 100),
+            "`tune` chooses no setting that it expects to end further above all-reduce's loss "
+            "than this, in a run of this length. The job's own settings and the defaults are "
+            "always allowed. Raise it to trade quality for speed on a slow link. Above its "
+            "default, it also lets `tune` round a script's weights without fresh partners, which "
+            "can drown small updates."),
       Float("spec.exchange.push_probability", GG_REF(exchange.push_probability), "", Above(0, 1),
             "Probability that a worker pushes its model after a step."),
       Float("spec.exchange.elastic_beta", GG_REF(exchange.elastic_beta), "", Above(0, 1),

@@ -97,12 +97,13 @@ bool IsExtensionKey(absl::string_view key) {
 bool IsLaterAddition(absl::string_view path) {
   return absl::StartsWith(path, "spec.data.") || absl::StartsWith(path, "spec.exchange.tune") ||
          absl::StartsWith(path, "spec.exchange.outer_") || path == "spec.exchange.fragments" ||
-         path == "spec.exchange.partners" || absl::EndsWith(path, ".upload") ||
-         path == "spec.checkpoint.wait_seconds" || path == "spec.checkpoint.resume_job" ||
-         path == "spec.script.archive" || path == "spec.script.mismatch" ||
-         path == "spec.script.setup" || path == "spec.script.secrets" ||
-         path == "spec.workers.max_seconds" || path == "spec.workers.dedicated" ||
-         path == "spec.checkpoint.save_wait_seconds" || path == "spec.script.use_step_timeout";
+         path == "spec.exchange.partners" || path == "spec.exchange.max_loss_gap" ||
+         absl::EndsWith(path, ".upload") || path == "spec.checkpoint.wait_seconds" ||
+         path == "spec.checkpoint.resume_job" || path == "spec.script.archive" ||
+         path == "spec.script.mismatch" || path == "spec.script.setup" ||
+         path == "spec.script.secrets" || path == "spec.workers.max_seconds" ||
+         path == "spec.workers.dedicated" || path == "spec.checkpoint.save_wait_seconds" ||
+         path == "spec.script.use_step_timeout";
 }
 
 class Reader {

@@ -82,6 +82,7 @@ namespace v1 = gossipgrad::v1;
   X(outer_optimizer)             \
   X(outer_learning_rate)         \
   X(outer_momentum)              \
+  X(max_loss_gap)                \
   X(group_size)                  \
   X(partners)                    \
   X(staleness_bound) X(norm_limit) X(quarantine_after) X(proportional_batches) X(adaptive_deadline)

@@ -35,8 +35,8 @@ struct ExchangePlan {
   // That an exchange mixes with, in turn. Unless they are fresh, the first follows `overlap`, and
   // the step waits for the others after its update.
   int64_t partners = 1;
-  // The workers that mix their weights before the next forward pass, and their momentum before the
-  // next update. It is 0 if this worker is not one of them.
+  // The workers that mix their weights, their optimizer's moments and the update of a step before
+  // the next step begins. It is 0 if this worker is not one of them.
   int64_t fresh_workers = 0;
   double steps_per_exchange = 1;
   // Steps between two mixes of a weight; 0 unless they are gossiped without an outer optimizer,
