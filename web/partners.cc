@@ -11,7 +11,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/ids.h"
-#include "core/rotation_mark.h"
 #include "core/schedule/by_site.h"
 #include "core/schedule/grouping.h"
 #include "core/schedule/schedule.h"
@@ -52,7 +51,6 @@ absl::StatusOr<std::unique_ptr<PartnerSchedule>> ScheduleIn(const JobSpec& spec,
   options.size = view.size();
   options.seed = seed;
   options.rotate = spec.exchange.rotate;
-  options.hold_rotations = AllHoldRotations(view);
   if (spec.exchange.schedule == "graph") {
     return absl::NotFoundError(absl::StrCat(
         "the workers have the graph file: ggctl schedule explain --schedule graph --graph-file ",
@@ -131,7 +129,7 @@ absl::StatusOr<Json> PartnersToJson(const gossipgrad::v1::Job& job, std::optiona
                                                 : "no worker has reported its partners yet";
       }
     } else {
-      const int64_t partners = AllHoldRotations(view) ? plan.partners : 1;
+      const int64_t partners = plan.partners;
       if (partners > 1) note = absl::StrCat("the first of each step's ", partners, " partners");
       for (const uint64_t step : KnownSteps(pairing, from, steps)) {
         const uint64_t round =

@@ -4,10 +4,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "core/rotation_mark.h"
 #include "core/spec/exchange/coded.h"
 #include "core/spec/exchange/defaults.h"
 #include "core/spec/exchange/plan.h"
@@ -141,14 +139,12 @@ WorkerSpecs::WorkerSpecs(const Job& job, size_t workers) {
   std::erase(spec.exchange.tune_except, "algorithm");  // earlier releases refuse it; none reads it
   current_ = std::make_shared<const JobSpec>(spec);
   std::erase(spec.exchange.tune_except, "payload");
-  without_momentum_ = std::make_shared<const JobSpec>(spec);
   spec.exchange.adaptive_deadline = false;
   earlier_ = std::make_shared<const JobSpec>(std::move(spec));
 }
 
 const std::shared_ptr<const JobSpec>& WorkerSpecs::For(const WorkerInfo& worker) const {
-  if (!worker.takes_tuning) return earlier_;
-  return absl::StrContains(worker.address, kMomentumMark) ? current_ : without_momentum_;
+  return worker.takes_tuning ? current_ : earlier_;
 }
 
 ExchangeTuning DefaultTuningOf(const Job& job) {
@@ -173,10 +169,6 @@ bool MayRun(const WorkerInfo& worker, const JobSpec& spec) {
   const bool is_new_enough = AlgorithmOf(spec.exchange.algorithm).sends_signs
                                  ? worker.takes_signs
                                  : worker.takes_tuning || !NeedsTuningWorkers(spec);
-  if (spec.runs_script() && PlanOf(spec.exchange).payload == Payload::kWeightsAndMomentum &&
-      !absl::StrContains(worker.address, kMomentumMark)) {
-    return false;
-  }
   return (worker.runs_scripts || !spec.runs_script()) && is_new_enough &&
          (worker.takes_files || !NeedsFiles(spec)) && (worker.takes_setup || !NeedsSetup(spec));
 }

@@ -673,11 +673,11 @@ bool MayRun(const WorkerInfo& worker, const JobSpec& spec);
 class WorkerSpecs {
  public:
   WorkerSpecs(const Job& job, size_t workers);
-  // Earlier releases refuse a fixed payload, and adaptive_deadline means something else to the first.
+  // A worker without `takes_tuning` refuses a fixed payload, and misreads adaptive_deadline.
   const std::shared_ptr<const JobSpec>& For(const WorkerInfo& worker) const;
 
  private:
-  std::shared_ptr<const JobSpec> current_, without_momentum_, earlier_;
+  std::shared_ptr<const JobSpec> current_, earlier_;
 };
 // The settings with which the job's present members begin (core/spec/exchange/defaults.h).
 ExchangeTuning DefaultTuningOf(const Job& job);

@@ -35,8 +35,7 @@ Made MakeHierarchical(const ScheduleOptions& options) {
   }
   ScheduleOptions between = {.size = static_cast<int>(grouping.groups.size()),
                              .seed = options.seed,
-                             .rotate = options.rotate,
-                             .hold_rotations = options.hold_rotations};
+                             .rotate = options.rotate};
   GG_ASSIGN_OR_RETURN(std::unique_ptr<PartnerSchedule> groups,
                       MakeSchedule(Hierarchical::kBetweenGroups, between));
   return std::make_unique<Hierarchical>(std::move(grouping), std::move(groups));

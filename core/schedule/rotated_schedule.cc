@@ -11,7 +11,7 @@ namespace gg {
 namespace {
 
 int RoundsPerRotation(const ScheduleOptions& options, int stages, int round_length) {
-  if (!options.hold_rotations || options.size < RotatedSchedule::kHeldFromSize) return 1;
+  if (options.size < RotatedSchedule::kHeldFromSize) return 1;
   return (RotatedSchedule::kHeldExchanges * stages + round_length - 1) / round_length;
 }
 

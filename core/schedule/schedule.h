@@ -73,9 +73,6 @@ struct ScheduleOptions {
   bool rotate = true;                                    // random draws anew in any case
   std::shared_ptr<const ScheduleGraph> graph = nullptr;  // graph only
   std::vector<std::string> places = {};  // hierarchical only: by rank; equal ones form a group
-  // Whether a permutation may last several rounds (rotated_schedule.h). Workers of earlier releases
-  // need false (core/rotation_mark.h).
-  bool hold_rotations = true;
 };
 
 // kInvalidArgument: unknown name (the message lists the known ones), size < 1, hypercube with a

@@ -10,7 +10,7 @@
 
 namespace gg {
 
-inline constexpr uint32_t kProtocolVersion = 1;
+inline constexpr uint32_t kProtocolVersion = 2;
 
 // Trailing metadata of an INVALID_ARGUMENT answer: a serialized gossipgrad.v1.FieldViolations.
 inline constexpr char kViolationsKey[] = "gossipgrad-violations-bin";

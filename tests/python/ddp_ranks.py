@@ -16,7 +16,7 @@ def _serve(connection, hello):
     requests = []
     link = SocketLink(connection)
     with contextlib.suppress(SystemExit):
-        link.send({"op": "hello", "version": 3, "ddp": True, **hello})
+        link.send({"op": "hello", "version": 4, "ddp": True, **hello})
         while True:
             requests.append(link.receive().keys)
             link.send({"op": "ok", "rank": 0})

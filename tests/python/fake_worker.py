@@ -49,7 +49,7 @@ class Worker:
     """
 
     def __init__(
-        self, rank=0, size=1, sync="none", group=None, on=None, start=(0, 0), view=0, version=3, mix_steps=0, **hello
+        self, rank=0, size=1, sync="none", group=None, on=None, start=(0, 0), view=0, version=4, mix_steps=0, **hello
     ):
         self.rank, self.size, self.sync, self.group, self.view = rank, size, sync, group, view
         self.on = on or {}

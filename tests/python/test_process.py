@@ -79,7 +79,7 @@ def test_a_vanished_worker_ends_the_script_at_every_request():
 
 
 def test_another_version_is_refused():
-    with Worker(version=4) as worker, pytest.raises(gossipgrad.VersionError, match="version 4"):
+    with Worker(version=3) as worker, pytest.raises(gossipgrad.VersionError, match="version 3"):
         worker.join(None, None)
 
 

@@ -6,7 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include "core/rotation_mark.h"
 #include "gtest/gtest.h"
 #include "tests/support/sim_cluster.h"
 #include "tests/support/sim_oracle.h"
@@ -24,7 +23,6 @@ SimScenario Fresh(int size, int64_t partners) {
   scenario.spec.bucket_bytes = 0;
   scenario.spec.deadline_seconds = 1;
   scenario.model.blocks = {70, 200, 3, 130};
-  scenario.network.marks = std::string(kMomentumMark);
   scenario.average = false;
   return scenario;
 }
@@ -65,19 +63,6 @@ TEST(FreshGossipSim, FollowsTheFormulaWhateverTheTiming) {
           EXPECT_EQ(cluster.stats(rank).exchanges_skipped, 0u);
       }
     }
-  }
-}
-
-TEST(FreshGossipSim, GivesTheBitsOfAViewWithAnEarlierRelease) {
-  SimScenario scenario = Fresh(5, 2);
-  SimCluster fresh(scenario);
-  scenario.network.marks = "";
-  SimCluster earlier(scenario);
-  ASSERT_TRUE(fresh.Run().ok());
-  ASSERT_TRUE(earlier.Run().ok());
-  EXPECT_EQ(fresh.stats(0).messages_sent, 2 * earlier.stats(0).messages_sent);
-  for (Rank rank = 0; rank < 5; ++rank) {
-    EXPECT_EQ(fresh.worker(rank).Weights(), earlier.worker(rank).Weights());
   }
 }
 

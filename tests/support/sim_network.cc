@@ -36,13 +36,12 @@ class SimNetwork::Group final : public PeerGroup {
 
 namespace {
 
-View MakeView(int size, const std::vector<std::string>& hosts, const std::string& sites,
-              const std::string& marks) {
+View MakeView(int size, const std::vector<std::string>& hosts, const std::string& sites) {
   View view{1, {}};
   for (Rank r = 0; r < size; ++r) {
     const std::string host = hosts.empty() ? absl::StrCat("host-", r) : hosts[r];
     view.members.push_back(
-        {absl::StrCat("worker-", r), absl::StrCat("sim://", r, marks), {{"host", host}}});
+        {absl::StrCat("worker-", r), absl::StrCat("sim://", r), {{"host", host}}});
     if (!sites.empty()) view.members.back().topology["site"] = sites.substr(r, 1);
   }
   return view;
@@ -51,7 +50,7 @@ View MakeView(int size, const std::vector<std::string>& hosts, const std::string
 }  // namespace
 
 SimNetwork::SimNetwork(SimClock& clock, int size, SimNetworkOptions options)
-    : SimNetwork(clock, MakeView(size, options.hosts, options.sites, options.marks), options) {}
+    : SimNetwork(clock, MakeView(size, options.hosts, options.sites), options) {}
 
 SimNetwork::SimNetwork(SimClock& clock, View view, SimNetworkOptions options)
     : clock_(clock), options_(std::move(options)), view_(std::move(view)) {}

@@ -28,7 +28,6 @@ struct SimNetworkOptions {
   bool rendezvous = false;              // a Send ends only when its Recv is posted
   std::vector<std::string> hosts = {};  // by rank; empty: each has its own
   std::string sites = {};               // A letter for each rank, if they have that label.
-  std::string marks = {};               // Each address ends with these.
 };
 
 // What happens to one message.

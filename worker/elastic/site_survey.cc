@@ -6,7 +6,6 @@
 #include <memory>
 #include <set>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "core/schedule/sites.h"
 #include "core/status.h"
@@ -107,7 +106,6 @@ bool NeedsSiteSurvey(const View& view) {
   std::set<std::string> hosts;
   for (const Member& member : view.members) {
     const std::string& address = member.address;
-    if (!absl::StrContains(address, kSitesMark)) return false;
     hosts.insert(address.substr(0, address.rfind(':', address.find(';'))));
   }
   return hosts.size() > 1 && view.size() > 2 && view.size() <= site_survey::kMaxWorkers &&

@@ -17,7 +17,8 @@
 
 namespace gg {
 
-// Returns whether the view may have sites that its labels do not name, and all can take part.
+// Returns whether the view may have sites that its labels do not name, and is small enough to
+// measure.
 bool NeedsSiteSurvey(const View& view);
 
 class SiteSurvey {

@@ -10,7 +10,6 @@
 #include "worker/exchange/average/outer_optimizer.h"
 #include "worker/exchange/average/piecewise_mean.h"
 #include "worker/exchange/finite.h"
-#include "worker/transport/address_marks.h"
 
 namespace gg {
 namespace {
@@ -61,8 +60,7 @@ ViewEntry::ViewEntry(ExchangeContext context, const Standing& standing, ExtraSta
     (serves ? members : joining).push_back(r);
   }
   // The members serve the first `direct`; each joining worker serves the next few that are left.
-  const bool relays =
-      (extra_.set || context_.size > kMaxDirectView) && AllRelay(context_.group->view());
+  const bool relays = extra_.set || context_.size > kMaxDirectView;
   const size_t fan_out = extra_.set ? kExtraStateFanOut : kHandoverFanOut;
   const size_t direct = relays ? members.size() * fan_out : joining.size();
   const auto relay_of = [&](size_t i) { return (i - direct) / fan_out; };

@@ -7,7 +7,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "core/rotation_mark.h"
 #include "core/schedule/by_site.h"
 #include "core/schedule/grouping.h"
 #include "core/schedule/sites.h"
@@ -26,7 +25,6 @@ constexpr absl::string_view kGraphField = "spec.exchange.graph_file";
 absl::StatusOr<std::unique_ptr<PartnerSchedule>> ScheduleOf(const ExchangeSpec& spec, uint64_t seed,
                                                             int size, const View* view) {
   ScheduleOptions options = {.size = size, .seed = seed, .rotate = spec.rotate};
-  options.hold_rotations = view == nullptr || AllHoldRotations(*view);
   if (spec.schedule == "graph") {
     if (spec.graph_file.empty()) {
       return absl::InvalidArgumentError(absl::StrCat("schedule graph needs ", kGraphField));

@@ -8,7 +8,6 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "core/rotation_mark.h"
 #include "core/schedule/schedule.h"
 #include "core/spec/exchange/algorithms.h"
 #include "core/spec/exchange/defaults.h"
@@ -340,12 +339,7 @@ JobRun::Next JobRun::Rendezvous() {
 }
 
 ExchangeSpec JobRun::ComparedExchange() {
-  const View& view = here().view;
-  const bool all_mix_momentum = AllMixMomentum(view);
-  ExchangeSpec wanted = TunedForView(spec_, tuning_, view.size(), all_mix_momentum).exchange;
-  // Earlier releases compare nothing about the momentum.
-  if (!all_mix_momentum && wanted.payload == "weights-momentum") wanted.payload = "weights";
-  return wanted;
+  return TunedForView(spec_, tuning_, here().view.size(), /*all_mix_momentum=*/true).exchange;
 }
 
 absl::Status JobRun::CompareMembers(const Standing& all, absl::Duration timeout) {

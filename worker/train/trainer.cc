@@ -9,7 +9,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/rng.h"
-#include "core/rotation_mark.h"
 #include "core/spec/exchange/defaults.h"
 #include "core/spec/exchange/plan.h"
 #include "core/status.h"
@@ -67,8 +66,7 @@ bool IsMembershipChange(const absl::Status& status) {
 absl::StatusOr<std::unique_ptr<Trainer>> Trainer::Make(TrainerContext context) {
   ViewContext& view = context.view;
   GG_RETURN_IF_ERROR(CheckShares(view));
-  const bool all_mix_momentum = view.group != nullptr && AllMixMomentum(view.group->view()) &&
-                                context.workload->MembersMixMomentum();
+  const bool all_mix_momentum = view.group != nullptr && context.workload->MembersMixMomentum();
   view.spec = TunedForView(std::move(view.spec), view.tuning, view.size, all_mix_momentum);
   std::string note;
   if (view.standing.has_value()) {

@@ -5,16 +5,13 @@
 #include <utility>
 
 #include "core/rng.h"
-#include "worker/transport/address_marks.h"
 #include "worker/transport/short_messages.h"
 #include "worker/wire/prepared_buffer.h"
 
 namespace gg {
 
 FloatLink::FloatLink(PeerGroup& group, WireFormat format)
-    : group_(group),
-      format_(format),
-      widens_(!exact() && format.encoding != Encoding::kTopk && AllWiden(group.view())) {}
+    : group_(group), format_(format), widens_(!exact() && format.encoding != Encoding::kTopk) {}
 
 Tag FloatLink::OnWire(Tag tag) const {
   if (widens_) tag.block |= kMayBeShort;

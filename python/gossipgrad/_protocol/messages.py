@@ -6,7 +6,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any, Literal, TypedDict
 
-VERSION = 3
+VERSION = 4
 RequestOp = Literal["open", "gather", "next", "bucket", "mix", "update", "average", "finish", "log", "error"]
 AnswerOp = Literal["opened", "step", "epoch_end", "done", "gathered", "alone", "ok", "abandoned"]
 CallOp = Literal[

@@ -23,7 +23,7 @@
 
 namespace gg {
 
-// context.size >= 2, and all members of its group have kMomentumMark.
+// context.size >= 2.
 // kResourceExhausted: no memory for the messages.
 absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeFreshGossip(
     ExchangeContext context, std::unique_ptr<PartnerSchedule> schedule);

@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "core/rng.h"
-#include "core/rotation_mark.h"
 #include "core/status.h"
 #include "worker/exchange/algorithms/partner_exchange.h"
 #include "worker/exchange/average/outer_optimizer.h"
@@ -233,9 +232,7 @@ class GossipGrad final : public ExchangeStrategy {
                                : streams_ && plan_.overlap == kLayerwise ? kStep
                                                                          : plan_.overlap;
   const uint64_t period_ = static_cast<uint64_t>(plan_.period);
-  // The releases that do not hold rotations know only one partner.
-  const uint64_t partner_count_ =
-      AllHoldRotations(context_.group->view()) ? static_cast<uint64_t>(plan_.partners) : 1;
+  const uint64_t partner_count_ = static_cast<uint64_t>(plan_.partners);
   const UnitPlan layers_ =
       PlanUnits(*context_.arena, PayloadParts(plan_.payload, *context_.arena).size(),
                 context_.spec.bucket_bytes);

@@ -10,7 +10,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "core/rng.h"
-#include "core/rotation_mark.h"
 #include "core/schedule/grouping.h"
 #include "core/schedule/hierarchical.h"
 #include "core/status.h"
@@ -113,12 +112,10 @@ class Grouped final : public ExchangeStrategy, private StragglerControl {
       Tell(incident);
     };
     if (inner.size == 1) inner.group = nullptr;
-    GG_ASSIGN_OR_RETURN(std::unique_ptr<PartnerSchedule> schedule,
-                        MakeSchedule(inner.spec.schedule,
-                                     {.size = inner.size,
-                                      .seed = inner.seed,
-                                      .rotate = inner.spec.rotate,
-                                      .hold_rotations = AllHoldRotations(all_.group->view())}));
+    GG_ASSIGN_OR_RETURN(
+        std::unique_ptr<PartnerSchedule> schedule,
+        MakeSchedule(inner.spec.schedule,
+                     {.size = inner.size, .seed = inner.seed, .rotate = inner.spec.rotate}));
     GG_ASSIGN_OR_RETURN(inner_, make_inner(std::move(inner), std::move(schedule)));
     return absl::OkStatus();
   }
@@ -322,12 +319,10 @@ absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeGrouped(ExchangeContext co
   // Groups of one are numbered as their members are.
   if (group.size() == 1) {
     context.spec.schedule = std::string(Hierarchical::kBetweenGroups);
-    GG_ASSIGN_OR_RETURN(std::unique_ptr<PartnerSchedule> schedule,
-                        MakeSchedule(context.spec.schedule,
-                                     {.size = context.size,
-                                      .seed = context.seed,
-                                      .rotate = context.spec.rotate,
-                                      .hold_rotations = AllHoldRotations(context.group->view())}));
+    GG_ASSIGN_OR_RETURN(
+        std::unique_ptr<PartnerSchedule> schedule,
+        MakeSchedule(context.spec.schedule,
+                     {.size = context.size, .seed = context.seed, .rotate = context.spec.rotate}));
     return make_inner(std::move(context), std::move(schedule));
   }
   std::vector<Rank> all, between;

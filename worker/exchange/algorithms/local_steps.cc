@@ -8,7 +8,6 @@
 #include "core/status.h"
 #include "worker/exchange/collective_numbers.h"
 #include "worker/exchange/rule.h"
-#include "worker/transport/address_marks.h"
 
 namespace gg {
 
@@ -20,11 +19,10 @@ LocalSteps::LocalSteps(ExchangeContext context, std::vector<Lane> lanes)
 // A variance that is put together from a difference may be rounded below zero.
 size_t LocalSteps::PlainFloats(int lane) const {
   const Flat last = lanes_[lane].parts.back();
-  return widens_ && last.data() == context_.arena->buffers().data() ? last.size() : 0;
+  return last.data() == context_.arena->buffers().data() ? last.size() : 0;
 }
 
 absl::Status LocalSteps::Build() {
-  widens_ = AllWiden(context_.group->view());
   size_t floats = 0, largest = 0;
   std::vector<AverageLane> sizes;
   for (const Lane& lane : lanes_) {

@@ -63,7 +63,6 @@ class LocalSteps : public NeedsAll {
   // Of the lane's floats, how many at the end travel as values instead of differences.
   size_t PlainFloats(int lane) const;
 
-  bool widens_ = false;
   const std::vector<Lane> lanes_;
   std::vector<size_t> offsets_;         // by lane, in last_mean_
   uint64_t begun_ = 0;                  // step of the last average

@@ -7,7 +7,6 @@
 #include <utility>
 #include <vector>
 
-#include "core/rotation_mark.h"
 #include "core/status.h"
 #include "worker/exchange/algorithms/pull_method.h"
 #include "worker/exchange/messaging/fragments.h"
@@ -243,8 +242,7 @@ absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeNoWaitGossip(
   // Weights cannot be sent in part.
   if (context.spec.encoding == "topk") context.spec.encoding = "int8";
   context.spec.average_every = 0;
-  const bool has_momentum = context.plan().payload == Payload::kWeightsAndMomentum &&
-                            AllMixMomentum(context.group->view());
+  const bool has_momentum = context.plan().payload == Payload::kWeightsAndMomentum;
   const size_t floats = context.arena->size();
   // A fresh job's spec has one fragment, however large the model is.
   const auto least = static_cast<int64_t>((floats + kMaxMessageValues - 1) / kMaxMessageValues);

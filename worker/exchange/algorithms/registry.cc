@@ -6,7 +6,6 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
-#include "core/rotation_mark.h"
 #include "core/schedule/schedule.h"
 #include "core/spec/averages.h"
 #include "core/spec/exchange/coded.h"
@@ -42,7 +41,7 @@ using MadeStrategy = absl::StatusOr<std::unique_ptr<ExchangeStrategy>>;
 using OwnedSchedule = std::unique_ptr<PartnerSchedule>;  // null unless the algorithm has one
 
 MadeStrategy MakeGossip(ExchangeContext context, OwnedSchedule schedule) {
-  const bool is_fresh = context.plan().fresh_workers > 0 && AllMixMomentum(context.group->view());
+  const bool is_fresh = context.plan().fresh_workers > 0;
   if (!context.no_wait) {
     const auto make = is_fresh ? MakeFreshGossip : MakeGossipGrad;
     return make(std::move(context), std::move(schedule));

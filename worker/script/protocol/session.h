@@ -27,7 +27,7 @@
 
 namespace gg {
 
-inline constexpr int kScriptProtocolVersion = 3;
+inline constexpr int kScriptProtocolVersion = 4;
 
 // The requests that a script can be parked in, named as the `op` of their frames.
 enum class ScriptRequest { kOpen, kNext, kUpdate, kBucket, kMix, kAverage, kGather, kFinish };

@@ -24,7 +24,7 @@
 namespace gg {
 
 // Grows when an end could misunderstand the other; ends of different versions refuse each other.
-inline constexpr uint32_t kPeerProtocolVersion = 1;
+inline constexpr uint32_t kPeerProtocolVersion = 2;
 inline constexpr uint64_t kMaxFrameChunkBytes = 1 << 20;
 // The largest Frame: a chunk and its header, or a Hello.
 inline constexpr int kMaxFrameBytes = static_cast<int>(kMaxFrameChunkBytes) + (16 << 10);

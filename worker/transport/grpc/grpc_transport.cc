@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/transport/grpc/grpc_transport.h"
-#include "worker/transport/address_marks.h"
 
 #include <grpcpp/generic/async_generic_service.h>
 #include <grpcpp/security/server_credentials.h>
@@ -14,7 +13,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/clock.h"
-#include "core/rotation_mark.h"
 #include "core/status.h"
 #include "worker/transport/group_name.h"
 #include "worker/transport/grpc/address.h"
@@ -48,10 +46,7 @@ class GrpcTransport final : public Transport, public InStreamHost, public WireHo
   }
 
   absl::string_view name() const override { return "grpc"; }
-  std::string local_address() const override {
-    return absl::StrCat(listener_->address().ToString(), kSitesMark, kWidenMark, kRelayMark,
-                        kHoldMark, kMomentumMark);
-  }
+  std::string local_address() const override { return listener_->address().ToString(); }
 
   absl::StatusOr<std::unique_ptr<PeerGroup>> Join(absl::string_view job_id, const View& view,
                                                   Rank self) override {

@@ -16,6 +16,7 @@
 
 #include "core/clock.h"
 #include "gossipgrad/v1/worker_control.grpc.pb.h"
+#include "proto/codec/version.h"
 
 namespace gg {
 
@@ -24,7 +25,7 @@ class FakeWorker {
   struct Options {
     std::string id = "w1";
     uint64_t incarnation = 1;
-    uint32_t protocol_version = 1;
+    uint32_t protocol_version = kProtocolVersion;
     bool beats = true;        // sends heartbeats by itself
     std::string job_id = "";  // that it is busy with when it registers
     uint64_t view = 0;

@@ -3,6 +3,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "proto/codec/version.h"
 #include "tests/unit/coordinator/service/fake_worker.h"
 #include "tests/unit/coordinator/service/server_fixture.h"
 
@@ -332,7 +333,7 @@ TEST_F(ServerTest, TellsWhatItIs) {
   v1::GetServerInfoResponse info;
   ASSERT_TRUE(jobs_->GetServerInfo(&context, {}, &info).ok());
   EXPECT_EQ(info.version(), "9.9.9");
-  EXPECT_EQ(info.protocol_version(), 1u);
+  EXPECT_EQ(info.protocol_version(), kProtocolVersion);
   EXPECT_EQ(info.coordinator_id(), "c-test");
 }
 

@@ -46,10 +46,9 @@ TEST(BySite, OtherCasesKeepTheirSchedule) {
   EXPECT_EQ(ScheduleOfSites("aabb", true, "exponential")->name(), "exponential");
 }
 
-TEST(BySite, NeedsTheLabelAndTheMarkOfEveryMember) {
-  const Member member = {"w", "grpc:h:1;sites", {{"site", "a"}}};
+TEST(BySite, NeedsTheLabelOfEveryMember) {
+  const Member member = {"w", "grpc:h:1", {{"site", "a"}}};
   EXPECT_EQ(SitesOf({1, {member, member}}).size(), 2);
-  EXPECT_TRUE(SitesOf({1, {member, {"old", "grpc:h:1", member.topology}}}).empty());
   EXPECT_TRUE(SitesOf({1, {member, {"unlabelled", member.address}}}).empty());
 }
 

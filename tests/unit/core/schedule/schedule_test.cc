@@ -169,12 +169,14 @@ TEST(Rotation, BeginsWithTheIdentityAndChangesWithEveryRound) {
 
 TEST(Rotation, ALargeJobHoldsEachPermutationButTheFirstForSixteenRounds) {
   const auto held = Make("dissemination", 18);
-  const auto every_round =
-      MakeSchedule("dissemination", {.size = 18, .seed = 1, .hold_rotations = false}).value();
+  std::set<std::vector<Rank>> seen;
   for (uint64_t step = 0; step < 300; ++step) {
     const uint64_t index = (step / 5 + 15) / 16;
     EXPECT_EQ(held->RotationIndex(step), index);
-    EXPECT_EQ(held->Table(step), every_round->Table(5 * index + step % 5));
+    const uint64_t first_step = index == 0 ? 0 : 5 * (16 * index - 15);
+    EXPECT_EQ(held->Table(step), held->Table(first_step + step % 5));
+    seen.insert(held->Rotation(step));
+    EXPECT_EQ(seen.size(), index + 1);
     EXPECT_EQ(held->At(3, step), held->Table(step)[3]);
   }
 }

@@ -12,6 +12,7 @@
 #include <memory>
 #include <string>
 
+#include "proto/codec/version.h"
 #include "proto/codec/view_packing.h"
 #include "security/grpc/tls.h"
 #include "tests/support/test_authority.h"
@@ -89,7 +90,7 @@ TEST(Agent, RegistersPassesOrdersOnAndDeliversReports) {
   const auto hello = coordinator.Expect([](const WorkerMessage& m) { return m.has_register_(); });
   ASSERT_TRUE(hello.has_value());
   EXPECT_EQ(hello->register_().worker_id(), "w0");
-  EXPECT_EQ(hello->register_().protocol_version(), 1u);
+  EXPECT_EQ(hello->register_().protocol_version(), kProtocolVersion);
   EXPECT_EQ(handler.Next(), "registered fake");
   EXPECT_TRUE(agent->connected());
 

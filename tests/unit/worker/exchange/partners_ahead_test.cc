@@ -71,12 +71,11 @@ static_assert(IsLargeView(RotatedSchedule::kHeldFromSize) &&
               !IsLargeView(RotatedSchedule::kHeldFromSize - 1));
 
 // Of a worker that keeps the links that it has used last, as the transport does.
-double ConnectionsPerStep(int size, const std::string& last_address) {
+double ConnectionsPerStep(int size) {
   constexpr int kSteps = 1000;
   View view;
   for (Rank rank = 0; rank < size; ++rank) {
-    view.members.push_back(
-        {std::to_string(rank), rank + 1 < size ? "grpc:h:1;hold" : last_address});
+    view.members.push_back({std::to_string(rank), "grpc:h:1"});
   }
   const auto schedule = ScheduleOf(ExchangeSpec(), 3, size, &view).value();
   ConnectedGroup group;
@@ -98,12 +97,8 @@ double ConnectionsPerStep(int size, const std::string& last_address) {
 
 TEST(PartnersAhead, ALargeViewRarelyOpensAConnection) {
   for (const int size : {18, 32, 64, 100, 500, 4000}) {
-    EXPECT_LT(ConnectionsPerStep(size, "grpc:h:1;hold"), 0.2) << size;
+    EXPECT_LT(ConnectionsPerStep(size), 0.2) << size;
   }
-}
-
-TEST(PartnersAhead, AViewWithAWorkerOfAnEarlierReleaseRotatesInEveryRound) {
-  EXPECT_GT(ConnectionsPerStep(500, "grpc:h:1"), 1.8);
 }
 
 }  // namespace

@@ -88,7 +88,7 @@ def main() -> None:
         return
     tensors = [{"name": "w", "shape": [1]}]
     opened = ask(
-        "open", version=3, weights=tensors, buffers=[], scratch=0, checksum="", samples=16, batch_size=2, epochs=2
+        "open", version=4, weights=tensors, buffers=[], scratch=0, checksum="", samples=16, batch_size=2, epochs=2
     )
     floats = memoryview(mmap.mmap(DESCRIPTORS[0], opened["bytes"])).cast("f")
     weight = opened["weights"][0] // 4

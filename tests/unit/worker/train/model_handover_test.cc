@@ -309,8 +309,7 @@ TEST_P(ExtraStateHandover, WithoutItNoMessageIsAdded) {
 INSTANTIATE_TEST_SUITE_P(Averages, ExtraStateHandover, ::testing::Bool());
 
 // Only rank 7 has the model. Returns how many workers the busiest one has served.
-size_t SpreadFromOneMember(int size, const std::string& last_address = "grpc:h:1;relay",
-                           bool with_extra = false) {
+size_t SpreadFromOneMember(int size, bool with_extra = false) {
   constexpr Rank kMember = 7;
   const auto count = static_cast<size_t>(size);
   Standing standing;
@@ -326,7 +325,7 @@ size_t SpreadFromOneMember(int size, const std::string& last_address = "grpc:h:1
   SimClock clock;
   View view{1, {}};
   for (Rank r = 0; r < size; ++r) {
-    view.members.push_back({std::to_string(r), r + 1 < size ? "grpc:h:1;relay" : last_address});
+    view.members.push_back({std::to_string(r), "grpc:h:1"});
   }
   SimNetwork network(clock, view, {});
   std::map<Rank, std::set<Rank>> served;
@@ -368,13 +367,12 @@ size_t SpreadFromOneMember(int size, const std::string& last_address = "grpc:h:1
 }
 
 TEST(ModelHandover, AScriptsStateSpreadsAsABinaryTreeInAnyView) {
-  EXPECT_EQ(SpreadFromOneMember(16, "grpc:h:1;relay", /*with_extra=*/true), 2u);
+  EXPECT_EQ(SpreadFromOneMember(16, /*with_extra=*/true), 2u);
 }
 
 TEST(ModelHandover, JoiningWorkersPassItOnInALargeViewOnly) {
-  EXPECT_EQ(SpreadFromOneMember(64), 63u) << "as released workers expect";
+  EXPECT_EQ(SpreadFromOneMember(64), 63u);
   EXPECT_EQ(SpreadFromOneMember(100), 4u);
-  EXPECT_EQ(SpreadFromOneMember(100, "grpc:h:1"), 99u) << "with a member of an earlier release";
 }
 
 }  // namespace
