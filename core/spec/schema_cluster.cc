@@ -46,7 +46,9 @@ std::vector<Field> ClusterFields() {
       Choice("spec.exchange.payload", GG_REF(exchange.payload),
              {"gradients", "weights", "weights-momentum"},
              "What workers send. If it is not set, `tune` auto gives gossip-grad weights-momentum "
-             "from 8 workers. With gradients alone the models drift apart, so combine it with "
+             "in a script job, and in a built-in job from 8 workers, unless `overlap` step, "
+             "`fragments` or `period` rules out fresh partners. With gradients alone the models "
+             "drift apart, so combine it with "
              "`average_every`. local-sgd averages weights or weights-momentum; d-psgd, sgp, gosgd, "
              "ad-psgd and easgd need weights; the other algorithms have a fixed payload."),
       Choice("spec.exchange.overlap", GG_REF(exchange.overlap), {"none", "layerwise", "step"},
@@ -79,10 +81,12 @@ std::vector<Field> ClusterFields() {
           "over the period. sign-mean sends one per step, which divides its two bits a parameter."),
       Int("spec.exchange.partners", GG_REF(exchange.partners), "", From(0, 8),
           "Partners that a worker mixes with in each exchange, one after another. More keep the "
-          "replicas closer, and so the result nearer to all-reduce's. With weights-momentum and "
-          "`overlap` layerwise all of them overlap with computing, and otherwise only the first. "
-          "0 = one; with `tune` auto and no `overlap`, `fragments` or `period` set, two from 9 "
-          "workers, or three from 9 and four from 33 if only weights travel."),
+          "replicas closer, and so the result nearer to all-reduce's. With weights-momentum, most "
+          "of "
+          "the bytes for all of them overlap with computing, and otherwise only the first's. "
+          "0 = one; with `tune` auto and no `overlap`, `fragments` or `period` set, two from 5 "
+          "workers where weights-momentum is the default, or three from 9 and four from 33 if "
+          "only weights travel."),
       Float("spec.exchange.local_from_epoch", GG_REF(exchange.local_from_epoch), "epochs",
             From(0, 1e6), "Average after every step until this epoch (post-local SGD). 0 = never."),
       Choice(
@@ -122,8 +126,7 @@ std::vector<Field> ClusterFields() {
       Choice("spec.exchange.tune", GG_REF(exchange.tune), {"none", "auto"},
              "auto: measure the links and the steps while the job runs, and choose the "
              "`partners`, `payload`, `overlap`, `encoding`, `fragments` and `period` that reach a "
-             "loss "
-             "soonest. "
+             "loss soonest, within `max_loss_gap`. "
              "If the job sets none of these but `payload`, nor `algorithm`, a slow link may also "
              "get sign-mean. "
              "An event states each change from the defaults, and its price in steps. Fields that "
@@ -136,8 +139,9 @@ std::vector<Field> ClusterFields() {
             "ggctl adds those that the job file or --set names."),
       Float("spec.exchange.max_loss_gap", GG_REF(exchange.max_loss_gap), "nats", From(0, 100),
             "`tune` chooses no setting that it expects to end further above all-reduce's loss "
-            "than this, in a run of this length. The job's own settings and the defaults are "
-            "always allowed. Raise it to trade quality for speed on a slow link. Above its "
+            "than this, in a run of this length. The job's own settings, the defaults and "
+            "whatever costs no more are always allowed. Raise it to trade quality for speed on a "
+            "slow link. Above its "
             "default, it also lets `tune` round a script's weights without fresh partners, which "
             "can drown small updates."),
       Float("spec.exchange.push_probability", GG_REF(exchange.push_probability), "", Above(0, 1),

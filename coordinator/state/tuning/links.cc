@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <cstddef>
 #include <cstdint>
 #include <iterator>
@@ -13,6 +14,7 @@
 #include "coordinator/state/tuning/price.h"
 #include "core/spec/exchange/coded.h"
 #include "core/spec/exchange/defaults.h"
+#include "core/spec/exchange/fresh.h"
 #include "core/spec/exchange/plan.h"
 #include "core/spec/exchange/sign_owner.h"
 #include "core/spec/exchange/signs.h"
@@ -44,11 +46,14 @@ constexpr double kRingRoundTripSteps = 0.5;
 constexpr int64_t kDivisors[] = {2, 3, 4, 6, 8, 12, 16, 24, 32, 48, 64};
 constexpr int64_t kMaxTunedPartners = 4;
 // A job with defaults keeps within these, and within this part of a ring all-reduce's bytes in fp32.
+// One plain copy of the weights is allowed too, which is all that a ring of two workers sends.
 constexpr int64_t kMaxPartnersWithDefaults = 2;
-constexpr double kMaxRingShare = 0.6;
-// Probes read low on busy machines, and the slowest of many reads lowest. So the default partners
-// are given up only for a gain beyond that error.
+constexpr double kMaxRingShare = 0.85;
+// Probes read low on busy machines, and the slowest of many reads lowest. So the default partners,
+// or their being fresh, are given up only for a gain beyond that error.
 constexpr double kFewerPartnersGain = 1.1;
+// A job hears of settings beyond its max_loss_gap only if they are so many times as fast.
+constexpr double kWithheldGain = 1.1;
 // Parts of a step that settings are charged. The first breaks ties in favour of exact values, and
 // of fragments, which need less memory than a period. int8 only halves 16-bit weights, for much work.
 constexpr double kTieCost = 1e-4, kInt8Of16BitsCost = 0.1;
@@ -76,6 +81,14 @@ double BytesPerValue(const ExchangeSpec& exchange, const LinkFacts& link) {
   constexpr double kScaleBits = 0.2;  // These travel with each coded value.
   if (const int bits = CodedBits(exchange.encoding)) return (bits + kScaleBits) / 8;
   return link.parameter_bytes;
+}
+
+// Returns what a worker sends in a step, for each parameter.
+double BytesPerStep(const ExchangeSpec& exchange, const ExchangePlan& plan, const LinkFacts& link) {
+  if (plan.fresh_workers == 0)
+    return BytesPerValue(exchange, link) * plan.models_per_exchange / plan.steps_per_exchange;
+  const FreshBytes fresh = FreshBytesOf(exchange.encoding);
+  return static_cast<double>(plan.partners) * (fresh.state + fresh.update);
 }
 
 // The fields that the user has left to the coordinator.
@@ -106,25 +119,28 @@ struct Timing {
   ExchangePlan plan;
   double transfer = 0, latency = 0;  // with each partner
   double first_wait = 0, later_waits = 0;
-  double fresh_waits = 0;  // for all partners, in place of the two above
+  double fresh_waits = 0;       // for all partners, in place of the two above
+  double exposed_transfer = 0;  // the part of all partners' transfers that nothing can hide
 };
 
 Timing TimingOf(const ExchangeSpec& exchange, const LinkFacts& link) {
   Timing t = {PlanOf(exchange, link.workers, static_cast<uint64_t>(link.parameters))};
   const auto partners = static_cast<double>(t.plan.partners);
-  t.transfer = link.parameters * BytesPerValue(exchange, link) * t.plan.models_per_exchange /
-               partners / t.plan.steps_per_exchange / link.bytes_per_second;
+  t.transfer =
+      link.parameters * BytesPerStep(exchange, t.plan, link) / partners / link.bytes_per_second;
   t.latency = kLockStepRoundTrips * link.round_trip_seconds / t.plan.steps_per_exchange;
   const double whole = t.transfer + t.latency + OwnerSeconds(t.plan, link);
   const double step = link.step_seconds;
-  if (t.plan.fresh_workers > 0 && t.plan.overlap == OverlapMode::kLayerwise) {
-    // The weights, which are half of the bytes, hide behind the forward pass, and the momentum
-    // behind the rest of the step. Nothing hides the way of the first bucket.
-    const double transfer = partners * t.transfer;
-    t.fresh_waits = partners * t.latency + std::max({0.0, transfer / 2 - kBoundStepShare * step,
-                                                     transfer - TransferShare(link) * step});
+  if (t.plan.fresh_workers > 0) {
+    // Weights and moments travel during the step. The updates follow it, partner after partner.
+    t.exposed_transfer =
+        partners * link.parameters * FreshBytesOf(exchange.encoding).update / link.bytes_per_second;
+    const double state = partners * t.transfer - t.exposed_transfer;
+    t.fresh_waits = partners * t.latency + t.exposed_transfer +
+                    std::max(0.0, state - TransferShare(link) * step);
     return t;
   }
+  t.exposed_transfer = (partners - 1) * t.transfer;
   t.later_waits = (partners - 1) * whole;
   if (t.plan.overlap == OverlapMode::kNone) {
     t.first_wait = whole;
@@ -208,26 +224,23 @@ std::vector<ViewTuning> GossipCandidates(const JobSpec& spec, const LinkFacts& l
   return all;
 }
 
-// The defaults first, then cheaper settings with momentum, and then those without it.
+// The defaults first, then one fresh partner, and then the settings that send only weights.
 std::vector<ViewTuning> CandidatesWithDefaults(const JobSpec& spec, const LinkFacts& link) {
   std::vector<ViewTuning> all(1);
   const FreeFields free = FreeFieldsOf(spec.exchange);
-  const int64_t one_partner = free.partners ? 1 : 0;
   if (link.defaults.partners > 1) all.push_back({{.partners = 1}});
-  if (free.overlap) all.push_back({{.overlap = "step", .partners = one_partner}});
 
   LinkFacts plain = link;
   plain.defaults = {};
   const double ring_bytes = 2.0 * sizeof(float) * (link.workers - 1) / link.workers;
+  const double max_bytes = std::max<double>(kMaxRingShare * ring_bytes, sizeof(float));
   for (ViewTuning& tuning : GossipCandidates(spec, plain)) {
     tuning.exchange.payload = spec.exchange.payload;
     const ExchangeSpec tuned =
         WithSettings(spec.exchange, link, tuning.exchange, tuning.hides_latency);
     const ExchangePlan plan = PlanOf(tuned, link.workers);
-    const double bytes =
-        BytesPerValue(tuned, link) * plan.models_per_exchange / plan.steps_per_exchange;
     if (free.partners && plan.partners > kMaxPartnersWithDefaults) continue;
-    if (free.encoding && bytes > kMaxRingShare * ring_bytes) continue;
+    if (free.encoding && BytesPerStep(tuned, plan, link) > max_bytes) continue;
     all.push_back(std::move(tuning));
   }
   return all;
@@ -238,11 +251,25 @@ std::vector<ViewTuning> Candidates(const JobSpec& spec, const LinkFacts& link) {
   std::vector<ViewTuning> all = link.defaults == ExchangeTuning()
                                     ? GossipCandidates(spec, link)
                                     : CandidatesWithDefaults(spec, link);
+  // Only fresh partners get both moments. A first moment without its second spoils rare rows.
+  if (PlanOf(WithSettings(spec.exchange, link)).fresh_workers > 0) {
+    std::erase_if(all, [&](const ViewTuning& tuning) {
+      const ExchangePlan plan = PlanOf(WithSettings(spec.exchange, link, tuning.exchange));
+      return plan.payload == Payload::kWeightsAndMomentum && plan.fresh_workers == 0;
+    });
+  }
   if (link.signs_seconds > 0 && MayBecomeSignMean(spec.exchange)) {
     const std::string name(std::ranges::find(Algorithms(), true, &Algorithm::sends_signs)->name);
     std::ranges::move(SignCandidates(spec.exchange, name), std::back_inserter(all));
   }
   return all;
+}
+
+// Whether `tuning` rounds a script's weights without regard to its updates. Small updates then
+// drown, at a price that depends on the script.
+bool RoundsWeights(const JobSpec& spec, const LinkFacts& link, const ViewTuning& tuning) {
+  return spec.runs_script() && !tuning.exchange.encoding.empty() &&
+         PlanOf(WithSettings(spec.exchange, link, tuning.exchange)).fresh_workers == 0;
 }
 
 bool RingIsTooCostly(const JobSpec& spec, const LinkFacts& link) {
@@ -268,10 +295,10 @@ void RaiseToAchieved(const Job& job, LinkFacts& link) {
     const double sending = std::max(whole - link.round_trip_seconds, whole / 2);
     link.bytes_per_second = std::max(link.bytes_per_second, bytes / sending);
   }
-  // The messages of later partners arrive within the wait.
-  if (const Timing t = TimingOf(present, link); link.wait_seconds > 0 && t.later_waits > 0) {
+  // What nothing hides arrives within the wait.
+  if (link.wait_seconds > 0) {
     link.bytes_per_second *=
-        std::max(1.0, static_cast<double>(t.plan.partners - 1) * t.transfer / link.wait_seconds);
+        std::max(1.0, TimingOf(present, link).exposed_transfer / link.wait_seconds);
   }
 }
 
@@ -327,7 +354,8 @@ std::optional<LinkFacts> MeasuredLinks(const Job& job) {
   link.workers = static_cast<int>(size);
   link.owner_cpus =
       std::max(std::ranges::min(threads), job.spec.runs_script() ? kMinScriptCpus : 1);
-  link.total_steps = static_cast<double>(job.progress.total_steps);
+  // A run of unknown length is at least as long as it has been.
+  link.total_steps = static_cast<double>(std::max(job.progress.total_steps, job.progress.step));
   if (remote > 0) {
     // The workers of a host share its link whenever their partners are elsewhere.
     const double on_host = link.workers / static_cast<double>(remote);
@@ -371,8 +399,10 @@ Forecast ForecastOf(const ExchangeSpec& exchange, const LinkFacts& link, const V
   const ExchangeSpec tuned = WithSettings(exchange, link, tuning.exchange, tuning.hides_latency);
   double seconds = link.step_seconds, delay_steps = 0;
   if (tuned.encoding != "fp32") seconds *= 1 + kTieCost;
-  if (tuned.encoding == "int8")
-    seconds *= 1 + (link.parameter_bytes == 2 ? kInt8Of16BitsCost : kTieCost);
+  if (tuned.encoding == "int8") {
+    const bool only_halves = link.parameter_bytes == 2 && PlanOf(tuned).fresh_workers == 0;
+    seconds *= 1 + (only_halves ? kInt8Of16BitsCost : kTieCost);
+  }
   if (tuned.period > 1) seconds *= 1 + kTieCost;
   if (!tuning.exchange.algorithm.empty()) {
     // The first anchor may take an exact mean. Gossip's final average would take one too.
@@ -395,19 +425,40 @@ ViewTuning FitToLink(const JobSpec& spec, const LinkFacts& link) {
   const ExchangeSpec own = WithSettings(spec.exchange, link);
   if (!LinkMatters(own, link)) return {};
   ViewTuning best;
-  double least = ForecastOf(spec.exchange, link, best).time_to_loss();
-  const int64_t partners = PlanOf(own, link.workers).partners;
+  const Forecast own_forecast = ForecastOf(spec.exchange, link, best);
+  double least = own_forecast.time_to_loss();
+  const ExchangePlan own_plan = PlanOf(own, link.workers);
+  const double max_gap = std::max(spec.exchange.max_loss_gap, LossGap(own_forecast.steps));
+  const bool may_round = spec.exchange.max_loss_gap > ExchangeSpec().max_loss_gap;
   for (const ViewTuning& tuning : Candidates(spec, link)) {
-    const ExchangeSpec tuned =
-        WithSettings(spec.exchange, link, tuning.exchange, tuning.hides_latency);
-    double time = ForecastOf(spec.exchange, link, tuning).time_to_loss();
-    if (PlanOf(tuned, link.workers).partners < partners) time *= kFewerPartnersGain;
+    const Forecast forecast = ForecastOf(spec.exchange, link, tuning);
+    if (LossGap(forecast.steps) > max_gap) continue;
+    if (!may_round && RoundsWeights(spec, link, tuning)) continue;
+    const ExchangePlan plan = PlanOf(
+        WithSettings(spec.exchange, link, tuning.exchange, tuning.hides_latency), link.workers);
+    double time = forecast.time_to_loss();
+    if (plan.partners < own_plan.partners || plan.fresh_workers < own_plan.fresh_workers)
+      time *= kFewerPartnersGain;
     if (time >= least) continue;
     best = tuning;
     least = time;
   }
   best.exchange.ring_paused = RingIsTooCostly(spec, link);
   return best;
+}
+
+std::optional<Withheld> WithheldByLossGap(const JobSpec& spec, const LinkFacts& link) {
+  JobSpec unbounded = spec;
+  unbounded.exchange.max_loss_gap = HUGE_VAL;
+  const ViewTuning tuning = FitToLink(unbounded, link);
+  const Forecast forecast = ForecastOf(spec.exchange, link, tuning);
+  const Forecast allowed = ForecastOf(spec.exchange, link, FitToLink(spec, link));
+  if (kWithheldGain * forecast.time_to_loss() > allowed.time_to_loss()) return std::nullopt;
+  constexpr double kHundredth = 0.01;
+  const bool rounds = RoundsWeights(spec, link, tuning);
+  const double gap = std::ceil(LossGap(forecast.steps) / kHundredth) * kHundredth;
+  return Withheld{tuning, std::max(gap, rounds ? ExchangeSpec().max_loss_gap + kHundredth : 0),
+                  rounds};
 }
 
 bool WaitingPays(const JobSpec& spec, const LinkFacts& link) {

@@ -54,9 +54,19 @@ struct Forecast {
 };
 Forecast ForecastOf(const ExchangeSpec& exchange, const LinkFacts& link, const ViewTuning& tuning);
 
-// The settings with the least time to a loss. The result has no shares, and is empty if those are
-// the spec's.
+// The settings with the least time to a loss, of those that spec.exchange.max_loss_gap allows. It
+// always allows what costs no more quality than the job's own settings. The result has no shares,
+// and is empty if the settings are the spec's.
 ViewTuning FitToLink(const JobSpec& spec, const LinkFacts& link);
+
+// Settings that would reach a loss clearly sooner than FitToLink's, but for max_loss_gap.
+struct Withheld {
+  ViewTuning tuning;
+  double max_loss_gap = 0;      // that allows them, rounded up to hundredths of a nat
+  bool rounds_weights = false;  // of a script, which has no known price
+};
+std::optional<Withheld> WithheldByLossGap(const JobSpec& spec, const LinkFacts& link);
+
 // Whether the spec's settings stay although others would shorten the steps.
 bool WaitingPays(const JobSpec& spec, const LinkFacts& link);
 // Whether FitToLink gives `present`, which has no shares, for a link within a margin of this one.

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "coordinator/state/tuning/price.h"
 #include "core/spec/exchange/coded.h"
 #include "core/spec/exchange/plan.h"
 
@@ -39,6 +40,29 @@ std::string LinkText(const ExchangeSpec& exchange, const LinkFacts& link) {
       "needs %.1f ms for a step that computes in %.1f ms",
       link.bytes_per_second * 8e-6, link.round_trip_seconds * 1e3,
       TransferSeconds(exchange, link) * 1e3, link.step_seconds * 1e3);
+}
+
+// How `chosen` departs from the job's own settings.
+std::string SettingsText(const JobSpec& spec, const LinkFacts& link, const ViewTuning& chosen) {
+  const ExchangeTuning& settings = chosen.exchange;
+  const ExchangeSpec before = WithSettings(spec.exchange, link);
+  const ExchangeSpec after = WithSettings(spec.exchange, link, settings, chosen.hides_latency);
+  std::vector<std::string> parts;
+  if (!settings.algorithm.empty()) {
+    parts.push_back("algorithm " + settings.algorithm);
+  } else {
+    const int64_t partners = PlanOf(after, link.workers).partners;
+    if (partners != PlanOf(before, link.workers).partners)
+      parts.push_back(absl::StrCat("partners ", partners));
+    if (after.payload != before.payload) parts.push_back("payload " + after.payload);
+    if (after.overlap != before.overlap) parts.push_back("overlap " + after.overlap);
+    if (after.encoding != before.encoding) parts.push_back("encoding " + after.encoding);
+  }
+  if (settings.fragments > 0) parts.push_back(absl::StrCat("fragments ", settings.fragments));
+  if (settings.period > 0) parts.push_back(absl::StrCat("period ", settings.period));
+  if (settings.ring_paused) parts.emplace_back("the sample ring paused");
+  if (chosen.hides_latency) parts.emplace_back("no waiting for partners");
+  return absl::StrJoin(parts, ", ");
 }
 
 // The mildest encoding with which the link no longer matters; "" = none.
@@ -100,33 +124,19 @@ std::string TunedMessage(const JobSpec& spec, const LinkFacts& link, const ViewT
   const ExchangeSpec after = WithSettings(spec.exchange, link, settings, chosen.hides_latency);
   std::string text = LinkText(before, link);
   if (chosen == ViewTuning()) return absl::StrCat(text, ". The job's own settings apply again");
-  std::vector<std::string> parts;
-  if (!settings.algorithm.empty()) {
-    parts.push_back("algorithm " + settings.algorithm);
-  } else {
-    const int64_t partners = PlanOf(after, link.workers).partners;
-    if (partners != PlanOf(before, link.workers).partners)
-      parts.push_back(absl::StrCat("partners ", partners));
-    if (after.payload != before.payload) parts.push_back("payload " + after.payload);
-    if (after.overlap != before.overlap) parts.push_back("overlap " + after.overlap);
-    if (after.encoding != before.encoding) parts.push_back("encoding " + after.encoding);
-  }
-  if (settings.fragments > 0) parts.push_back(absl::StrCat("fragments ", settings.fragments));
-  if (settings.period > 0) parts.push_back(absl::StrCat("period ", settings.period));
-  if (settings.ring_paused) parts.emplace_back("the sample ring paused");
-  if (chosen.hides_latency) parts.emplace_back("no waiting for partners");
   const Forecast own = ForecastOf(spec.exchange, link, {});
   const Forecast tuned = ForecastOf(spec.exchange, link, chosen);
   absl::StrAppendFormat(&text,
                         ". With %s a whole step takes about %.1f ms instead of %.1f. The estimated "
-                        "price is %.0f %% more "
-                        "steps than all-reduce for the same loss, against %.0f %% untuned",
-                        absl::StrJoin(parts, ", "), tuned.step_seconds * 1e3,
-                        own.step_seconds * 1e3, 100 * (tuned.steps - 1), 100 * (own.steps - 1));
+                        "price is %.0f %% more steps than all-reduce for the same loss, against "
+                        "%.0f %% untuned, or %.3f nats without those steps",
+                        SettingsText(spec, link, chosen), tuned.step_seconds * 1e3,
+                        own.step_seconds * 1e3, 100 * (tuned.steps - 1), 100 * (own.steps - 1),
+                        LossGap(tuned.steps));
   if (PlanOf(before).fresh_workers > 0 && after.overlap == "step" && settings.algorithm.empty()) {
     absl::StrAppend(&text,
-                    "; the weights are mixed a step late, because this link cannot deliver "
-                    "them within a forward pass");
+                    "; the weights are mixed a step late, because on this link each step would "
+                    "wait too long for its partners' updates");
   }
   if (chosen.hides_latency) absl::StrAppend(&text, "; the run is no longer bit-reproducible");
   return text;
@@ -139,6 +149,19 @@ std::string LinkBoundMessage(const Job& job, const LinkFacts& link, const std::s
       100 * link.wait_seconds / whole,
       LinkText(WithSettings(Tuned(job.spec, {}).exchange, link), link), whole / link.step_seconds,
       Remedy(job, link, obstacle));
+}
+
+std::string WithheldMessage(const Job& job, const LinkFacts& link, const Withheld& withheld) {
+  const Forecast faster = ForecastOf(job.spec.exchange, link, withheld.tuning);
+  return absl::StrFormat(
+      "%s. With %s a whole step would take about %.1f ms instead of %.1f, but the run would end "
+      "about %.3f nats above all-reduce's loss%s. To allow that, raise spec.exchange.max_loss_gap "
+      "from %g to %.2f",
+      LinkText(WithSettings(job.spec.exchange, link), link),
+      SettingsText(job.spec, link, withheld.tuning), faster.step_seconds * 1e3,
+      ForecastOf(job.spec.exchange, link, job.tuning).step_seconds * 1e3, LossGap(faster.steps),
+      withheld.rounds_weights ? ", or more if the rounded weights drown small updates" : "",
+      job.spec.exchange.max_loss_gap, withheld.max_loss_gap);
 }
 
 }  // namespace gg

@@ -21,6 +21,8 @@ std::string TunedMessage(const JobSpec& spec, const LinkFacts& link, const ViewT
 // For a link-bound job that the coordinator cannot tune: what would help, and how much.
 // `obstacle`: why `tune: auto` cannot act; empty if it could.
 std::string LinkBoundMessage(const Job& job, const LinkFacts& link, const std::string& obstacle);
+// For a job that stays link-bound because of its max_loss_gap: what a higher one would gain and cost.
+std::string WithheldMessage(const Job& job, const LinkFacts& link, const Withheld& withheld);
 
 }  // namespace gg
 

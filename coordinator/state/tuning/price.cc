@@ -23,6 +23,8 @@ constexpr double kSignDriftPerWorker = 0.022, kSignIntervalExponent = 1.3;  // o
 constexpr double kDriftExponent = 2.0 / 3;
 // The length of the runs that these are from. Four times as long a run pays half.
 constexpr double kFittedSteps = 300;
+// The loss falls by so many nats when a run gets e times as long.
+constexpr double kNatsPerLogSteps = 0.24;
 
 double MomentumFactor(const ExchangeSpec& exchange, const ExchangePlan& plan) {
   if (plan.payload != Payload::kWeightsAndMomentum) return 1;
@@ -46,6 +48,10 @@ double StepsToLoss(const ExchangeSpec& exchange, int workers, double total_steps
                 std::pow(interval + delay_steps, kIntervalExponent);
   const double more = std::pow(1 + drift, kDriftExponent) - 1;
   return 1 + more * std::sqrt(kFittedSteps / std::max(kFittedSteps, total_steps));
+}
+
+double LossGap(double steps_to_loss) {
+  return kNatsPerLogSteps * std::log(steps_to_loss);
 }
 
 }  // namespace gg

@@ -14,6 +14,10 @@ namespace gg {
 double StepsToLoss(const ExchangeSpec& exchange, int workers, double total_steps,
                    double delay_steps = 0);
 
+// The same price as the nats by which a run ends above all-reduce's loss if it takes no extra
+// steps. `steps_to_loss` is a result of StepsToLoss.
+double LossGap(double steps_to_loss);
+
 }  // namespace gg
 
 #endif  // GOSSIPGRAD_COORDINATOR_STATE_TUNING_PRICE_H_

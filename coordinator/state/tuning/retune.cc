@@ -151,7 +151,8 @@ struct Findings {
   std::optional<LinkFacts> link;
   std::optional<ViewTuning> for_link;  // other settings than the present ones
   bool needs_advice = false;
-  std::string obstacle = {};  // to `tune: auto`, for the advice
+  std::string obstacle = {};              // to `tune: auto`, for the advice
+  std::optional<Withheld> withheld = {};  // the advice of a tuned job, in place of the obstacle
 };
 
 // The settings that `tune: auto` would choose, or the rest of "tune: auto cannot act ...".
@@ -189,6 +190,13 @@ Findings Examine(const Job& job) {
     found.obstacle = std::string(fit.status().message());
     found.needs_advice = !found.for_link.has_value() && found.straggler < 0 && !link.no_wait &&
                          !job.watch.advised && !(IsTunable(spec) && WaitingPays(spec, link));
+  }
+  const ExchangeSpec running =
+      WithSettings(spec.exchange, link, present.exchange, present.hides_latency);
+  if (IsTunable(spec) && found.takes_tuning && !job.watch.advised && found.straggler < 0 &&
+      !found.for_link.has_value() && IsLinkBound(running, link)) {
+    found.withheld = WithheldByLossGap(spec, link);
+    found.needs_advice |= found.withheld.has_value();
   }
   return found;
 }
@@ -321,8 +329,11 @@ Decision RetuneJob(const ClusterState& state, const Job& job, absl::Time now) {
   TuningWatch watch = Watched(job, found, now);
   if (now >= watch.link_bound_since + kLinkBoundTime) {
     watch.advised = true;
-    Record(job, {now, true, "LinkBound", LinkBoundMessage(job, *found.link, found.obstacle), ""},
-           &decision);
+    // A job that keeps to its bound does what it was asked to, so that is no warning.
+    const bool warns = !found.withheld.has_value();
+    const std::string message = warns ? LinkBoundMessage(job, *found.link, found.obstacle)
+                                      : WithheldMessage(job, *found.link, *found.withheld);
+    Record(job, {now, warns, "LinkBound", message, ""}, &decision);
   }
   if (watch != job.watch) {
     decision.events.emplace_back(event::TuningWatched{job.id, watch});

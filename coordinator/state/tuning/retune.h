@@ -13,7 +13,8 @@
 
 namespace gg {
 
-// Part of Tick. Also gives a link-bound job that cannot be tuned its one piece of advice.
+// Part of Tick. Also gives a link-bound job that cannot be tuned, or only beyond its max_loss_gap,
+// its one piece of advice.
 Decision Retune(const ClusterState& state, absl::Time now);
 // The job's script cannot do without lock step, as `why` says. Retune then ends a no-wait view.
 Decision KeepInLockStep(const Job& job, const std::string& why, absl::Time now);

@@ -8,9 +8,10 @@
 namespace gg {
 namespace {
 
-constexpr int64_t kMinWorkersWithMomentum = 8;
-// With fewer workers, two partners would send more than 0.6 of a ring all-reduce's bytes.
-constexpr int64_t kMinWorkersWithTwoPartners = 9;
+// Scripts take one rule at every size, so that a small trial runs what a large job runs.
+constexpr int64_t kMinScriptWorkers = 2;
+constexpr int64_t kMinBuiltInWorkers = 8;
+constexpr int64_t kMinWorkersWithTwoPartners = 5;
 
 // LAMB has no correction that would keep a partner's first moment from making huge steps, and the
 // rule has not been measured with LARS.
@@ -22,22 +23,27 @@ bool SuitsOptimizer(const JobSpec& spec) {
 
 ExchangeTuning DefaultTuning(const JobSpec& spec, int64_t workers) {
   const ExchangeSpec& exchange = spec.exchange;
-  if (workers < kMinWorkersWithMomentum || !IsTunable(spec) || !SuitsOptimizer(spec)) return {};
+  const int64_t min_workers = spec.runs_script() ? kMinScriptWorkers : kMinBuiltInWorkers;
+  if (workers < min_workers || !IsTunable(spec) || !SuitsOptimizer(spec)) return {};
   const ExchangePlan plan = PlanOf(exchange, workers);
   const bool keeps_weights = plan.payload == Payload::kWeights && IsFixed(exchange, "payload");
-  // Momentum that is several steps old does more harm than good.
-  if (!plan.may_stream || keeps_weights || plan.period > 1) return {};
+  const bool keeps_late = exchange.overlap == "step" && IsFixed(exchange, "overlap");
+  // Only fresh partners get both moments. A first moment without its second spoils rare rows.
+  if (!plan.may_stream || plan.streams || keeps_weights || keeps_late) return {};
 
   ExchangeTuning defaults = {.payload = "weights-momentum"};
   if (exchange.encoding == "fp32" && !IsFixed(exchange, "encoding")) defaults.encoding = "int8";
-  if (plan.streams || IsFixed(exchange, "overlap")) return defaults;
   if (exchange.overlap == "step") defaults.overlap = "layerwise";
-  if (exchange.partners == 0) defaults.partners = workers >= kMinWorkersWithTwoPartners ? 2 : 1;
+  // The tuner could not take a second partner back from a job that fixes its overlap.
+  if (exchange.partners == 0 && !IsFixed(exchange, "overlap"))
+    defaults.partners = workers >= kMinWorkersWithTwoPartners ? 2 : 1;
   return defaults;
 }
 
 ExchangeTuning WithDefaults(ExchangeTuning tuning, const ExchangeTuning& defaults) {
-  if (!tuning.payload.empty() || !tuning.algorithm.empty()) return tuning;
+  // A smaller view, which had no defaults, may have handed such a tuning on.
+  const bool is_late = tuning.overlap == "step" || tuning.fragments > 1 || tuning.period > 1;
+  if (is_late || !tuning.payload.empty() || !tuning.algorithm.empty()) return tuning;
   tuning.payload = defaults.payload;
   if (tuning.encoding.empty()) tuning.encoding = defaults.encoding;
   if (tuning.overlap.empty()) tuning.overlap = defaults.overlap;

@@ -2,8 +2,10 @@
 //
 // How the coordinator fits the exchange to slow links.
 #include "coordinator/state/tuning/messages.h"
+#include "coordinator/state/tuning/price.h"
 #include "coordinator/state/tuning/shares.h"
 #include "core/spec/exchange/defaults.h"
+#include "core/spec/script_rules.h"
 #include "gmock/gmock.h"
 #include "tests/unit/coordinator/state/tuning_fixture.h"
 
@@ -158,6 +160,7 @@ TEST_F(TuningTest, TheIdleLinkTunesAlthoughOneWorkerIsAStepAhead) {
 }
 
 TEST_F(TuningTest, AShortJobTakesSignsIfGossipWouldEndWithAnExactMean) {
+  spec_.exchange.max_loss_gap = 1;
   total_steps_ = 20;
   SetLink(80);
   link_.signs_seconds = 0.001;
@@ -265,6 +268,7 @@ TEST_F(TuningTest, OnlyALongRunGivesUpItsPartnersOnAGoodLink) {
 TEST_F(TuningTest, ALinkThatReadsLowCostsNoPartner) {
   spec_.exchange.tune = "auto";
   spec_.exchange.overlap = "step";
+  spec_.exchange.max_loss_gap = 1;
   const auto partners = [&](double megabits) {
     SetLink(megabits);
     link_.step_seconds = 0.113;
@@ -279,6 +283,7 @@ TEST_F(TuningTest, ALinkThatReadsLowCostsNoPartner) {
 }
 
 TEST_F(TuningTest, FragmentsThatLoseMoreThanTheySaveAreNotTaken) {
+  spec_.exchange.max_loss_gap = 1;
   SetLink(200);  // int8 alone leaves a wait of 8 %
   EXPECT_EQ(FitToLink(spec_, link_).exchange.fragments, 2);
   link_.workers = 16;
@@ -314,7 +319,7 @@ TEST_F(TuningTest, ALargeJobKeepsToTwoPartnersAndFewBytesOnEveryLink) {
         const double bytes =
             TransferSeconds(tuned, link_) * link_.bytes_per_second / link_.parameters;
         EXPECT_LE(PlanOf(tuned, workers).partners, 2);
-        EXPECT_LE(bytes, 0.6 * 8 * (workers - 1) / workers) << workers << " " << megabits;
+        EXPECT_LE(bytes, 0.85 * 8 * (workers - 1) / workers) << workers << " " << megabits;
       }
     }
   }
@@ -322,6 +327,7 @@ TEST_F(TuningTest, ALargeJobKeepsToTwoPartnersAndFewBytesOnEveryLink) {
 
 TEST_F(TuningTest, OnlyALongLinkHidesTheWeightsForAStep) {
   spec_.exchange.tune = "auto";
+  spec_.exchange.max_loss_gap = 1;
   const auto fit = [&](double round_trip) {
     SetLink(10000, round_trip);
     link_.workers = 16;
@@ -332,6 +338,7 @@ TEST_F(TuningTest, OnlyALongLinkHidesTheWeightsForAStep) {
   EXPECT_EQ(fit(0.0001), ViewTuning());
   const ViewTuning on_long_link = fit(0.01);
   EXPECT_EQ(on_long_link.exchange.overlap, "step");
+  EXPECT_EQ(on_long_link.exchange.payload, "weights");
   EXPECT_THAT(TunedMessage(spec_, link_, on_long_link), HasSubstr("mixed a step late, because"));
 }
 
@@ -398,6 +405,92 @@ TEST_F(TuningTest, ALinkBoundJobIsAdvisedOnce) {
   EXPECT_THAT(Notes("LinkBound"), ElementsAre(AllOf(HasSubstr("200 Mbit/s"), HasSubstr("up to 3."),
                                                     HasSubstr("spec.exchange.tune: auto"))));
   EXPECT_EQ(views_, 0);
+}
+
+TEST(TuningPrice, TheLossGapIsThatOfTheQualityBenchmark) {
+  const auto gap = [](const ExchangeTuning& settings) {
+    return LossGap(StepsToLoss(Tuned(JobSpec(), settings).exchange, 16, 300));
+  };
+  // docs/benchmarks/quality.md#prices
+  EXPECT_NEAR(gap({.encoding = "int8", .payload = "weights-momentum"}), 0.040, 0.01);
+  EXPECT_NEAR(gap({.overlap = "step", .partners = 3}), 0.022, 0.01);
+  EXPECT_NEAR(gap({.overlap = "step"}), 0.126, 0.01);
+  EXPECT_NEAR(gap({.overlap = "step", .fragments = 12}), 0.390, 0.01);
+  EXPECT_NEAR(gap({.algorithm = "sign-mean"}), 0.049, 0.01);
+}
+
+TEST_F(TuningTest, FreshPartnersHideAllButTheUpdate) {
+  spec_ = Tuned(spec_, {.encoding = "int8", .partners = 2, .payload = "weights-momentum"});
+  SetLink(1000, 0);
+  const double bit = kTunedParameters / 1e9;  // the seconds of one for each parameter
+  EXPECT_NEAR(TransferSeconds(spec_.exchange, link_), 2 * (16.5 + 4.25) * bit, 1e-9);
+  EXPECT_NEAR(ForecastOf(spec_.exchange, link_, {}).step_seconds, 0.02 + 2 * 4.25 * bit, 1e-5);
+  spec_.exchange.encoding = "fp32";
+  EXPECT_NEAR(ForecastOf(spec_.exchange, link_, {}).step_seconds, 0.2 * 0.02 + 2 * 128 * bit, 1e-5);
+}
+
+TEST_F(TuningTest, NoLinkMakesAScriptGiveUpItsResult) {
+  spec_.script.command = {"python", "train.py"};
+  ApplyScriptDefaults({}, &spec_);
+  int withheld_count = 0, rounded_count = 0;
+  const auto check = [&] {
+    const ViewTuning fit = FitToLink(spec_, link_);
+    const ExchangeSpec tuned = WithSettings(spec_.exchange, link_, fit.exchange, fit.hides_latency);
+    const double own_gap = LossGap(ForecastOf(spec_.exchange, link_, {}).steps);
+    EXPECT_LE(LossGap(ForecastOf(spec_.exchange, link_, fit).steps), std::max(0.05, own_gap));
+    if (PlanOf(tuned).fresh_workers == 0) {
+      EXPECT_EQ(PlanOf(tuned).payload, Payload::kWeights);
+      EXPECT_EQ(tuned.encoding, "fp32");
+    }
+    const std::optional<Withheld> withheld = WithheldByLossGap(spec_, link_);
+    if (!withheld.has_value()) return;
+    ++withheld_count;
+    rounded_count += withheld->rounds_weights ? 1 : 0;
+    JobSpec raised = spec_;
+    raised.exchange.max_loss_gap = withheld->max_loss_gap;
+    EXPECT_EQ(FitToLink(raised, link_), withheld->tuning);
+  };
+  for (const int workers : {2, 4, 16, 64}) {
+    for (const double megabits : {5, 50, 500, 5000}) {
+      for (const double round_trip : {0.0002, 0.2}) {
+        for (const double steps : {300, 100000}) {
+          SCOPED_TRACE(absl::StrCat(workers, " ", megabits, " ", round_trip, " ", steps));
+          SetLink(megabits, round_trip);
+          link_.workers = workers;
+          link_.total_steps = steps;
+          link_.defaults = DefaultTuning(spec_, workers);
+          check();
+          link_.signs_seconds = 0.001;
+          check();
+        }
+      }
+    }
+  }
+  EXPECT_GT(withheld_count, 0);
+  EXPECT_GT(rounded_count, 0);
+}
+
+TEST_F(TuningTest, AJobThatAsksForMomentumKeepsFreshPartners) {
+  spec_.exchange.payload = "weights-momentum";
+  spec_.exchange.tune = "auto";
+  spec_.exchange.max_loss_gap = 1;
+  SetLink(20, 0.05);
+  const ViewTuning fit = FitToLink(spec_, link_);
+  EXPECT_EQ(fit.exchange.encoding, "int8");
+  EXPECT_EQ(PlanOf(WithSettings(spec_.exchange, link_, fit.exchange), 4).fresh_workers, 4);
+}
+
+TEST_F(TuningTest, AJobThatItsBoundKeepsLinkBoundHearsOfTheFieldOnce) {
+  spec_.exchange.tune = "auto";
+  total_steps_ = 1000;
+  SetLink(20);
+  Start();
+  Train(30);
+  EXPECT_LE(LossGap(ForecastOf(spec_.exchange, link_, job().tuning).steps), 0.05);
+  EXPECT_THAT(Notes("ExchangeTuned"), ElementsAre(HasSubstr("nats without those steps")));
+  EXPECT_THAT(Notes("LinkBound"),
+              ElementsAre(HasSubstr("raise spec.exchange.max_loss_gap from 0.05 to 0.")));
+  for (const JobNote& note : job().notes) EXPECT_FALSE(note.warning) << note.message;
 }
 
 TEST_F(TuningTest, TheAdviceSaysWhyTuningCannotAct) {

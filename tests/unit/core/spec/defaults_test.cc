@@ -4,6 +4,7 @@
 
 #include <vector>
 
+#include "core/spec/exchange/fresh.h"
 #include "core/spec/exchange/plan.h"
 #include "core/spec/exchange_rules.h"
 #include "core/spec/script_rules.h"
@@ -23,23 +24,48 @@ ExchangePlan PlanFor(const JobSpec& spec, int64_t workers, bool all_mix_momentum
   return PlanOf(TunedForView(spec, {}, workers, all_mix_momentum).exchange, workers);
 }
 
-TEST(ExchangeDefaults, ALargeJobSendsAtMostSixTenthsOfARingAllReduce) {
-  for (const int64_t workers : {8, 9, 16, 33, 1024}) {
+TEST(ExchangeDefaults, AScriptHasFreshPartnersAtEverySizeAndSendsLessThanARing) {
+  for (const int64_t workers : {2, 3, 4, 5, 8, 9, 33, 1024}) {
     const ExchangeSpec exchange = TunedForView(TunedScript(), {}, workers, true).exchange;
     const ExchangePlan plan = PlanOf(exchange, workers);
     EXPECT_EQ(plan.fresh_workers, workers);
-    EXPECT_EQ(plan.partners, workers == 8 ? 1 : 2);
+    EXPECT_EQ(plan.partners, workers <= 4 ? 1 : 2);
     EXPECT_EQ(exchange.encoding, "int8");
     const auto size = static_cast<double>(workers);
-    EXPECT_LT(plan.models_per_exchange * (1 + 1.0 / 64), 0.6 * 8 * (size - 1) / size);
+    const FreshBytes bytes = FreshBytesOf(exchange.encoding);
+    EXPECT_LT(static_cast<double>(plan.partners) * (bytes.state + bytes.update),
+              0.85 * 8 * (size - 1) / size);
+  }
+  EXPECT_EQ(DefaultTuning(TunedScript(), 1), ExchangeTuning());
+}
+
+TEST(ExchangeDefaults, ABuiltInJobHasFreshPartnersFromEightWorkers) {
+  JobSpec spec;
+  spec.exchange.tune = "auto";
+  EXPECT_EQ(DefaultTuning(spec, 7), ExchangeTuning());
+  EXPECT_EQ(PlanFor(spec, 8).fresh_workers, 8);
+  EXPECT_EQ(PlanFor(spec, 8).partners, 2);
+}
+
+TEST(ExchangeDefaults, SettingsThatRuleOutFreshPartnersGetNoMomentumAndNoInt8) {
+  std::vector<JobSpec> specs(6, TunedScript());
+  specs[0].exchange.tune_except = {"overlap"};  // which is step
+  specs[1].exchange.fragments = 2;
+  specs[2].exchange.period = 2;
+  specs[3].exchange.tune_except = {"payload"};
+  specs[4].exchange.tune = "none";
+  specs[5].train.deterministic = true;
+  for (const JobSpec& spec : specs) {
+    for (const int64_t workers : {2, 16}) EXPECT_EQ(DefaultTuning(spec, workers), ExchangeTuning());
+  }
+  const ExchangeTuning defaults = DefaultTuning(TunedScript(), 16);
+  for (const ExchangeTuning& late :
+       {ExchangeTuning{.overlap = "step"}, {.fragments = 2}, {.period = 2}}) {
+    EXPECT_EQ(WithDefaults(late, defaults), late);
   }
 }
 
 TEST(ExchangeDefaults, SomeJobsSendOnlyWeights) {
-  EXPECT_EQ(PlanFor(TunedScript(), 7).payload, Payload::kWeights);
-  JobSpec periodic = TunedScript();
-  periodic.exchange.period = 2;
-  EXPECT_EQ(PlanFor(periodic, 16).payload, Payload::kWeights);
   JobSpec fixed = TunedScript();
   fixed.exchange.tune_except = {"payload"};
   JobSpec lamb;
@@ -55,6 +81,7 @@ TEST(ExchangeDefaults, SomeJobsSendOnlyWeights) {
 
 TEST(ExchangeDefaults, WhatTheJobSetsStays) {
   JobSpec spec = TunedScript();
+  spec.exchange.overlap = "none";
   spec.exchange.tune_except = {"overlap", "encoding"};
   EXPECT_EQ(DefaultTuning(spec, 16), (ExchangeTuning{.payload = "weights-momentum"}));
   spec = TunedScript();
@@ -78,6 +105,7 @@ TEST(ExchangeDefaults, AdamMatchesAllFreshWorkers) {
 TEST(ExchangeDefaults, MixedMomentumIsAlwaysCorrected) {
   JobSpec spec = TunedScript();
   spec.exchange.fragments = 16;
+  spec.exchange.payload = "weights-momentum";
   EXPECT_EQ(WorkersToMatch(PlanFor(spec, 16), 16), 2);
   EXPECT_EQ(WorkersToMatch(PlanFor(spec, 16, false), 16), 1);
   spec.exchange.algorithm = "allreduce";
