@@ -11,6 +11,7 @@ LONG_PARTS = {
     "stops": ("stops",),
     "endings": ("endings",),
     "soak": ("soak",),
+    "oracle": ("oracle",),
 }
 # The modules that `scripts/test-directory python` runs: those that need no daemon, and two with real jobs.
 PACKAGE_MODULES = (
