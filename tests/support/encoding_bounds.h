@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -20,6 +21,12 @@ inline constexpr double kFloat = 4e-6;
 
 using Vector = std::vector<double>;   // [arena place]
 using Vectors = std::vector<Vector>;  // [rank]
+
+// Returns SimModel::blocks for a model whose messages mix encoded and fp32 values. Only 64 values
+// within one tensor are encoded, so all of the default model travels in fp32.
+inline std::vector<int64_t> EncodedBlocks() {
+  return {5, 270, 3, 170};
+}
 
 // A name as gtest wants it.
 inline std::string Plain(std::string name) {

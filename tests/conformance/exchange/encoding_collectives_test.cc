@@ -67,7 +67,7 @@ class CollectiveEncodingBase : public testing::TestWithParam<CollectiveCase> {
   double Bound(double largest) const {
     return CollectiveBound(GetParam().encoding, size(), largest);
   }
-  SimModel model_;
+  SimModel model_ = {.blocks = EncodedBlocks()};
 };
 
 class AllReduceEncoding : public CollectiveEncodingBase {};
@@ -266,7 +266,7 @@ INSTANTIATE_TEST_SUITE_P(All, ElasticEncoding, testing::ValuesIn(CollectiveCases
 
 // The losses of int8 have the mean 0: after T steps of plain SGD the mean gradient's add up to a random walk.
 TEST(EncodingDrift, TheMeanGradientOfInt8IsUnbiased) {
-  SimModel model;
+  SimModel model = {.blocks = EncodedBlocks()};
   model.curvature = 0;
   model.momentum = 0;
   constexpr int kSize = 4;

@@ -74,7 +74,7 @@ class PartnerEncoding : public testing::TestWithParam<Case> {
     }
     return losses;
   }
-  SimModel model_;
+  SimModel model_ = {.blocks = EncodedBlocks()};
 };
 
 TEST_P(PartnerEncoding, FollowsTheRuleWithinTheRounding) {

@@ -126,7 +126,7 @@ class PushEncoding : public testing::TestWithParam<Case> {
     }
   }
 
-  SimModel model_;
+  SimModel model_ = {.blocks = EncodedBlocks()};
   std::unique_ptr<PartnerSchedule> schedule_;
 };
 

@@ -14,6 +14,7 @@
 #include "tests/support/encoding_bounds.h"
 #include "tests/support/mean_kept.h"
 #include "tests/support/sim_threads.h"
+#include "worker/exchange/messaging/block_kinds.h"
 #include "worker/exchange/messaging/units.h"
 #include "worker/wire/float_link.h"
 
@@ -24,6 +25,16 @@ constexpr uint64_t kSteps = 9;
 // The values that a decoded message may have.
 struct Decoded {
   Vector low, high;
+};
+
+// A message holds one range of the arena, of each of its parts in turn.
+struct Message {
+  size_t offset;
+  size_t count;
+  std::vector<size_t> parts;  // 0: the weights or the gradients; 1: the momentum
+  BlockKinds kinds = {};
+
+  size_t values() const { return count * parts.size(); }
 };
 
 struct Case {
@@ -60,38 +71,72 @@ class GossipEncoding : public testing::TestWithParam<Case> {
   }
   WireFormat Format() const { return *ParseWireFormat(GetParam().encoding, 0.1, model_.seed); }
 
-  // What the partner decodes of rank `r`'s message of `step` with these parts.
+  // Returns the messages of a step, in the order of their tags. Fresh gossip sends each bucket's
+  // momentum in a message of its own.
+  std::vector<Message> Messages(ParamArena& arena) const {
+    std::vector<std::vector<size_t>> layouts = {{0}};
+    if (momentum_too() && step_overlap()) layouts = {{0, 1}};
+    if (momentum_too() && !step_overlap()) layouts = {{0}, {1}};
+    const ConstFlat vectors[] = {gradients() ? arena.gradients() : arena.weights(),
+                                 arena.momentum()};
+    std::vector<Message> messages;
+    for (const std::vector<size_t>& parts : layouts) {
+      for (const ExchangeUnit& unit : PlanUnits(arena, parts.size(), Spec().bucket_bytes).units) {
+        std::vector<ConstFlat> ranges;
+        for (const size_t part : parts) {
+          ranges.push_back(vectors[part].subspan(unit.offset, unit.count));
+        }
+        messages.push_back({unit.offset, unit.count, parts, KindsOf(arena, ranges)});
+      }
+    }
+    return messages;
+  }
+
+  // Returns the size of a message in which only the exact blocks travel in fp32.
+  size_t BytesOf(const Message& message) const {
+    if (GetParam().encoding == "topk") return WireBytes(Format(), message.values());
+    const size_t blocks = (message.values() + kWideBlock - 1) / kWideBlock;
+    size_t bytes = (blocks + 7) / 8;
+    for (size_t block = 0; block < blocks; ++block) {
+      const bool is_exact = message.kinds[block] == BlockKind::kExact;
+      bytes += WireBytes(is_exact ? WireFormat() : Format(),
+                         std::min(kWideBlock, message.values() - block * kWideBlock));
+    }
+    return bytes;
+  }
+
+  // What the partner decodes of rank `r`'s messages of `step` with these parts.
   std::vector<Decoded> Sent(ThreadCluster& cluster, Rank r, uint64_t step,
                             const std::vector<Vector>& parts) {
     const auto link = FloatLink::Create(cluster.group(r), Format());
-    const UnitPlan plan = PlanUnits(cluster.worker(r).arena(), parts.size(), Spec().bucket_bytes);
     std::vector<Decoded> out(parts.size(), Decoded{parts[0], parts[0]});
-    for (size_t u = 0; u < plan.units.size(); ++u) {
-      const ExchangeUnit& unit = plan.units[u];
+    Tag tag = {Channel::kExchange, step, 0};
+    for (const Message& message : Messages(cluster.worker(r).arena())) {
+      const size_t end = message.offset + message.count;
       for (const double shift : {0.0, -kFloat, kFloat}) {
-        std::vector<float> message;
-        for (const Vector& part : parts) {
-          for (size_t i = unit.offset; i < unit.offset + unit.count; ++i) {
-            message.push_back(static_cast<float>(part[i] == 0 ? 0 : part[i] + shift));
+        std::vector<float> values;
+        for (const size_t part : message.parts) {
+          for (size_t i = message.offset; i < end; ++i) {
+            values.push_back(static_cast<float>(parts[part][i] == 0 ? 0 : parts[part][i] + shift));
           }
         }
-        link->Round({Channel::kExchange, step, static_cast<uint32_t>(u)}, absl::MakeSpan(message),
-                    FloatLink::Draw::kOwn);
-        for (size_t part = 0; part < parts.size(); ++part) {
-          for (size_t k = 0; k < unit.count; ++k) {
-            const double value = message[part * unit.count + k];
-            double& low = out[part].low[unit.offset + k];
-            double& high = out[part].high[unit.offset + k];
-            low = shift == 0 ? value : std::min(low, value);
-            high = shift == 0 ? value : std::max(high, value);
+        link->Round(tag, absl::MakeSpan(values), FloatLink::Draw::kCommon, message.kinds);
+        auto value = values.begin();
+        for (const size_t part : message.parts) {
+          for (size_t i = message.offset; i < end; ++i, ++value) {
+            double& low = out[part].low[i];
+            double& high = out[part].high[i];
+            low = shift == 0 ? *value : std::min<double>(low, *value);
+            high = shift == 0 ? *value : std::max<double>(high, *value);
           }
         }
       }
+      ++tag.block;
     }
     return out;
   }
 
-  SimModel model_;
+  SimModel model_ = {.blocks = EncodedBlocks()};
 };
 
 TEST_P(GossipEncoding, FollowsTheDenseOracle) {
@@ -188,11 +233,13 @@ TEST_P(GossipEncoding, BytesAreThoseOnTheWireAndPaddingStaysZero) {
   ThreadCluster cluster(model_, Spec(), size());
   cluster.Train(0, kSteps);
   SimWorker& worker = cluster.worker(0);
-  const size_t parts = momentum_too() ? 2 : 1;
   uint64_t bytes = 0;
-  for (const ExchangeUnit& unit : PlanUnits(worker.arena(), parts, Spec().bucket_bytes).units) {
-    bytes += WireBytes(Format(), unit.count * parts);
+  uint64_t fp32_bytes = 0;
+  for (const Message& message : Messages(worker.arena())) {
+    bytes += BytesOf(message);
+    fp32_bytes += message.values() * sizeof(float);
   }
+  EXPECT_LT(bytes, 0.8 * fp32_bytes) << "the model is too small to be encoded";
   EXPECT_EQ(cluster.stats(0).bytes_sent, bytes * kSteps);
   EXPECT_EQ(worker.metrics().counter(CounterId::kGossipBytes, "sent"), bytes * kSteps);
   EXPECT_EQ(cluster.stats(0).exchanges_skipped, 0u);

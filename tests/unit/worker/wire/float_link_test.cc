@@ -79,18 +79,14 @@ TEST_P(FloatLinkTest, SendsTheSameAsSendRoundedAndLeavesTheValues) {
 }
 
 TEST_P(FloatLinkTest, TheBytesAreThoseOfTheEncoding) {
-  std::vector<float> values = LinkValues(150), received(150);
-  Tag told{};
-  Run([&] {
-    std::vector<uint8_t> bytes(links_[0]->WireBytes(150));
-    groups_[1]->Recv(0, kTag, absl::MakeSpan(bytes), [&](absl::Status s) {
-      EXPECT_TRUE(s.ok()) << s;
-      told = kTag;
-    });
-    links_[0]->Send(1, kTag, values, [](absl::Status) {});
-    clock_.Compute(absl::Milliseconds(100));
-  });
-  EXPECT_EQ(told, kTag);
+  const std::vector<float> values = LinkValues(150);
+  std::vector<size_t> sizes;
+  network_.on_send = [&](Rank, Rank, const Tag&, ConstBytes bytes) {
+    sizes.push_back(bytes.size());
+  };
+  Run([&] { links_[0]->Send(1, kTag, values, [](absl::Status) {}); });
+  const size_t bitmap_bytes = exact() || std::string(GetParam()) == "topk" ? 0 : 1;
+  EXPECT_EQ(sizes, std::vector<size_t>{bitmap_bytes + links_[0]->WireBytes(150)});
 }
 
 TEST_P(FloatLinkTest, AReceiveThatIsGivenUpLeavesTheValues) {
