@@ -12,7 +12,9 @@
 #define GOSSIPGRAD_WORKER_ARENA_PARAM_ARENA_H_
 
 #include <cstdint>
+#include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -84,6 +86,10 @@ class ParamArena {
   Flat weights(const TensorInfo& t) { return weights().subspan(t.offset, t.count); }
   Flat gradients(const TensorInfo& t) { return gradients().subspan(t.offset, t.count); }
 
+  // The very large values that tensors began with, by name. worker/train/explosion.h keeps them.
+  using Peaks = std::map<std::string, float>;
+  std::optional<Peaks>& start_peaks() { return start_peaks_; }
+
  private:
   ParamArena() = default;
 
@@ -93,6 +99,7 @@ class ParamArena {
   size_t buffer_floats_ = 0;
   std::unique_ptr<Buffer> weights_, gradients_, buffers_, outer_;
   std::vector<std::unique_ptr<Buffer>> state_;
+  std::optional<Peaks> start_peaks_;
 };
 
 }  // namespace gg

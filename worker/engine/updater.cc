@@ -4,6 +4,8 @@
 #include <algorithm>
 
 #include "core/status.h"
+#include "worker/train/checkpoint_due.h"
+#include "worker/train/explosion.h"
 
 namespace gg {
 
@@ -21,6 +23,7 @@ absl::Status Updater::Build() {
   const JobSpec& spec = parts_.spec;
   Device& device = *parts_.device;
   Network& network = *parts_.network;
+  GG_RETURN_IF_ERROR(NoteStartPeaks(device, *parts_.stream, network.arena()));
   const bool scaled = spec.train.precision == "fp16";
   GG_ASSIGN_OR_RETURN(optimizer_,
                       MakeOptimizer(spec.optimizer, device, *parts_.stream, network.arena(),
@@ -61,6 +64,15 @@ void Updater::Serve(ExchangeContext& exchange) {
   exchange.take_back_look_ahead = [this](size_t offset, uint64_t step, Flat point) {
     return optimizer_->TakeBackLookAhead(offset, RateOf(step), point);
   };
+}
+
+absl::Status Updater::AfterStep(uint64_t position) {
+  GG_RETURN_IF_ERROR(norms_.AfterStep(position));
+  // The host waits for the device in the steps of the norms anyway.
+  const bool due = position % kNormsEvery == 0 || position + 1 == parts_.plan.total_steps ||
+                   CheckpointDue(parts_.spec.checkpoint, parts_.plan, position + 1);
+  if (!due) return absl::OkStatus();
+  return CheckNotExploded(*parts_.device, *parts_.stream, parts_.network->arena());
 }
 
 double Updater::RateAt(uint64_t position) const {

@@ -55,8 +55,8 @@ class Updater {
   void Serve(ExchangeContext& exchange);
 
   double RateAt(uint64_t position) const;
-  // Once after each step, with its position.
-  absl::Status AfterStep(uint64_t position) { return norms_.AfterStep(position); }
+  // Once after each step, with its position. Returns a DivergedError if the weights have exploded.
+  absl::Status AfterStep(uint64_t position);
 
   GradientClip* clip() { return clip_.get(); }    // null: gradients are used as they are
   LossScaler* scaler() { return scaler_.get(); }  // null: the loss is not scaled

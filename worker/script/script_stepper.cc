@@ -20,6 +20,7 @@
 #include "worker/script/replica/script_codec.h"
 #include "worker/script/round_end.h"
 #include "worker/train/checkpoint_due.h"
+#include "worker/train/explosion.h"
 #include "worker/train/step_metrics.h"
 
 namespace gg {
@@ -38,8 +39,8 @@ std::optional<double> LossIn(const NamedNumbers& numbers) {
   return found == numbers.end() ? std::nullopt : std::optional(found->second);
 }
 
-absl::Status Diverged(absl::string_view what) {
-  return DivergedError(absl::StrCat("the ", what, " are not finite: training has diverged; ",
+absl::Status Diverged(absl::string_view what, absl::string_view how = "are not finite") {
+  return DivergedError(absl::StrCat("the ", what, " ", how, ": training has diverged; ",
                                     "lower the script's learning rate, or clip its gradients"));
 }
 
@@ -404,19 +405,21 @@ class ScriptStepper final : public Stepper {
   absl::Status CheckWeights() const {
     const uint64_t step = reader_.step();
     bool due = context_.numbers->done() % kFiniteCheckSteps == 0 || reader_.last_of_job() ||
-               reader_.last_of_epoch();
+               reader_.last_of_epoch() || script_.finishing();
     for (uint64_t passed = step + 1; passed <= std::max(reader_.next(), step + 1); ++passed) {
       due = due || CheckpointDue(view_.spec.checkpoint, context_.plan, passed);
     }
     if (!due) return absl::OkStatus();
-    if (shared_.declared.mirrored) {
-      GG_ASSIGN_OR_RETURN(const bool finite, shared_.parts.replica->WeightsAreFinite());
-      if (finite) return absl::OkStatus();
-    } else if (AllFinite(shared_.parts.arena->weights())) {
-      return absl::OkStatus();
+    // Only the script can read mirrored weights, and it knows what its tensors began with.
+    std::string how = "are not finite";
+    const ConstFlat weights = shared_.parts.arena->weights();
+    if (!shared_.declared.mirrored && AllWithinMaxPeak(weights)) return absl::OkStatus();
+    if (shared_.declared.mirrored || AllFinite(weights)) {
+      GG_ASSIGN_OR_RETURN(how, shared_.parts.replica->Divergence());
+      if (how.empty()) return absl::OkStatus();
     }
     view_.metrics->Add(CounterId::kNonFinite, 1, "weights");
-    return Diverged("weights");
+    return Diverged("weights", how);
   }
 
   void WarnIfMixedLittle() const {

@@ -353,8 +353,9 @@ class ScriptWorkload final : public Workload {
     if (options_.joins && absl::IsInvalidArgument(loaded))
       return absl::UnknownError(loaded.message());
     GG_RETURN_IF_ERROR(loaded);
-    GG_ASSIGN_OR_RETURN(const bool finite, replica_->WeightsAreFinite());
-    return finite ? absl::OkStatus() : absl::DataLossError("another member's model is not finite");
+    GG_ASSIGN_OR_RETURN(const std::string divergence, replica_->Divergence());
+    if (divergence.empty()) return absl::OkStatus();
+    return absl::DataLossError(absl::StrCat("another member's weights ", divergence));
   }
 
   absl::Status FetchOnDemand() {

@@ -9,6 +9,7 @@
 #include "core/status.h"
 #include "kernels/host_view.h"
 #include "worker/arena/lazy_device.h"
+#include "worker/train/explosion.h"
 
 namespace gg {
 
@@ -50,6 +51,7 @@ absl::Status FillModel(Device& device, Stream& stream, ParamArena& arena, Metric
     return DivergedError(
         "the final weights are not finite: training has diverged; lower the learning rate");
   }
+  GG_RETURN_IF_ERROR(CheckNotExploded(device, stream, arena));
   result.model_checksum = XXH3_64bits_digest(hash.get());
   result.parameter_count = arena.parameter_count();
   return absl::OkStatus();

@@ -5,6 +5,7 @@ A float32 tensor on the CPU lives there. Any other is mirrored: the worker fetch
 """
 
 import contextlib
+import math
 import mmap
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import chain
@@ -19,6 +20,9 @@ from .model import Model
 from .weight_copies import WeightCopies
 
 _VERIFY_EVERY = 16  # requests, after as many first ones: a walk through the model costs 1 % of a small step
+# The limits of worker/train/explosion.h. A tensor's peak is the magnitude of its greatest value.
+_MAX_PEAK = 2**30
+_MAX_PEAK_GROWTH = 1000
 
 
 def views(memory: mmap.mmap, tensors: Mapping[str, torch.Tensor], offsets: Sequence[int]) -> dict[str, torch.Tensor]:
@@ -50,6 +54,7 @@ class Replica:
         self.mirrored = {name for name, tensor in self._tensors.items() if needs_twin(tensor) or grouped}
         self._places: dict[str, object] = {}
         self._published = 0
+        self._greatest_at_start: dict[str, float] = {}  # of this process's part of each weight
 
     def require_float32_range(self) -> None:
         for name, tensor in self._tensors.items():
@@ -68,6 +73,7 @@ class Replica:
             else:
                 tensor.data = self._shared[name] = shared[name].copy_(tensor.detach())
             self._places[name] = self._place(name)
+        self.note_start()
 
     def spans(self, begin: int, end: int) -> Iterator[tuple[str, int, int]]:
         """The weights in that range of the memory, each with the range of its own values."""
@@ -84,11 +90,36 @@ class Replica:
                 iterates.setdefault(name, []).append(tensor)
         return {name: master for name, master in masters.items() if name in self.mirrored}, iterates
 
-    def is_finite(self) -> bool:
-        """Computed where the weights are."""
-        parts = [part for part in map(local, self.model.weights.values()) if part.numel()]
-        bounds = [bound.to(parts[0].device, torch.float32) for part in parts for bound in part.aminmax()]
-        return all(self.model.group.gather(not bounds or bool(torch.stack(bounds).isfinite().all())))
+    def note_start(self) -> None:
+        """Takes the present weights as those that the training begins with."""
+        self._greatest_at_start = {name: greatest for name, (_, greatest) in self._bounds().items()}
+
+    def health(self) -> tuple[bool, str]:
+        """Returns whether the weights are finite, and the peak and name of one that has exploded, or "".
+
+        Every process of the group must call it, and all get the same result.
+        """
+        now: dict[str, float] = {}
+        start: dict[str, float] = {}
+        for bounds, greatest_at_start in self.model.group.gather((self._bounds(), self._greatest_at_start)):
+            for name, (least, greatest) in bounds.items():
+                if not math.isfinite(least) or not math.isfinite(greatest):
+                    return False, ""
+                now[name] = max(greatest, now.get(name, -math.inf))
+                start[name] = max(greatest_at_start.get(name, 0.0), start.get(name, -math.inf))
+        for name, greatest in now.items():
+            if abs(greatest) > max(_MAX_PEAK, _MAX_PEAK_GROWTH * abs(start[name])):
+                return True, f"{abs(greatest):.2g} in {name}"
+        return True, ""
+
+    def _bounds(self) -> dict[str, list[float]]:
+        """Returns the least and greatest value of this process's part of each weight, computed where it is."""
+        parts = {name: local(weight).detach() for name, weight in self.model.weights.items() if local(weight).numel()}
+        if not parts:
+            return {}
+        device = next(iter(parts.values())).device
+        bounds = [bound.to(device, torch.float32) for part in parts.values() for bound in part.aminmax()]
+        return dict(zip(parts, torch.stack(bounds).view(-1, 2).tolist()))
 
     def _place(self, name: str) -> object:
         tensor = self._tensors[name]

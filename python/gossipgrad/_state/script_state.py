@@ -77,6 +77,7 @@ class State:
         self.begun = self.inherited = self.final = False
         self._after_epoch: int | None = None  # the one that has ended since the last step
         self._steps, self._verified, self._was_writer = 0, False, False
+        self._has_trained = False
         self._measured: dict[str, list[_Content]] = {}  # until it is saved
         self._loaded_plan: Plan = {}
         self.drifting: list[tuple[str, int, str]] = []  # the iterates of rank 0, after a mean of the weights
@@ -94,6 +95,7 @@ class State:
 
     def end_step(self, mixes_weights: bool) -> None:
         """Call when the script has trained a step."""
+        self._has_trained = True
         self.schedulers.end_step()
         self._clock.local_step += 1
         if mixes_weights:
@@ -130,7 +132,8 @@ class State:
             return bytearray(repr([fingerprint(gathered(t)) for t in self.replica.stored().values()]).encode())
         if what == "finite":
             self.replica.mirror.flush()
-            return bytearray(b"1" if self.replica.is_finite() else b"0")
+            is_finite, explosion = self.replica.health()
+            return bytearray(f"{is_finite:d} {explosion}".rstrip().encode())
         if what == "buffers":
             return safetensors.dump(self.unmixed.changing_buffers())
         if what == "tracked":
@@ -164,6 +167,8 @@ class State:
         file = files.Reader(descriptor)
         if what == "model" or (what == "replica" and KEY not in file.metadata):
             self.replica.load(file, check)
+            if not check and not self._has_trained:  # a resumed job, or a joining worker
+                self.replica.note_start()
             if what == "model":
                 return
             file = file.following()

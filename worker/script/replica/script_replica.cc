@@ -8,6 +8,7 @@
 #include <cstring>
 #include <filesystem>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "core/descriptor.h"
 #include "core/status.h"
@@ -25,7 +26,14 @@ absl::Status ScriptReplica::Fetch(ConstFlat values, bool writes) {
 absl::StatusOr<bool> ScriptReplica::WeightsAreFinite() {
   const absl::StatusOr<std::string> finite = script_.GetState("finite");
   if (!finite.ok()) return finite.status();
-  return *finite == "1";
+  return absl::StartsWith(*finite, "1");
+}
+
+absl::StatusOr<std::string> ScriptReplica::Divergence() {
+  GG_ASSIGN_OR_RETURN(const std::string finite, script_.GetState("finite"));
+  if (finite == "1") return "";
+  if (!absl::StartsWith(finite, "1 ")) return "are not finite";
+  return absl::StrCat("have exploded, to ", finite.substr(2));
 }
 
 absl::StatusOr<uint64_t> ScriptReplica::BytesOf(const char* what) {

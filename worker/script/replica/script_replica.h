@@ -25,6 +25,8 @@ class ScriptReplica final : public MirrorSource {
   absl::Status Fetch(ConstFlat values, bool writes) override;
   absl::Status Evict() override { return script_.Call({"evict"}).status(); }
   absl::StatusOr<bool> WeightsAreFinite() override;
+  // Says how the weights have diverged, such as "are not finite". Empty if they are valid.
+  absl::StatusOr<std::string> Divergence();
 
   const std::vector<std::string>& directories() const { return directories_; }
   // Mapped, with `more` zeros behind the state.

@@ -221,6 +221,17 @@ TEST(Trainer, StopEndsTheRunWithItsReason) {
   EXPECT_EQ(recorder.progress.size(), 1u);
 }
 
+TEST(Trainer, WeightsThatExplodeInTheLastStepAreNoResult) {
+  JobSpec spec = SmallJob();
+  spec.learning_rate.base = 1e15;
+  spec.train.max_steps = 1;
+  const Data data = Load(spec);
+  WorkerRun run;
+  RunOne(spec, data, 0, 1, nullptr, run);
+  EXPECT_EQ(run.status.code(), absl::StatusCode::kInternal);
+  EXPECT_THAT(std::string(run.status.message()), HasSubstr("the weights have exploded"));
+}
+
 TEST(Trainer, DivergenceNamesTheStepAndARemedy) {
   JobSpec spec = SmallJob();
   spec.learning_rate.base = 1e30;
