@@ -14,6 +14,7 @@
 #include "core/schedule/hybrid_groups.h"
 #include "core/schedule/schedule.h"
 #include "core/spec/exchange/defaults.h"
+#include "core/spec/exchange/fresh.h"
 #include "core/spec/exchange/plan.h"
 #include "core/spec/exchange/signs.h"
 #include "core/spec/exchange_rules.h"
@@ -172,7 +173,7 @@ class MethodRun {
       return Gossip({{.values = Fragment(values)}}, 1, blocking ? &kBlocking : &kWholeRound);
     }
     out_.every_step = true;
-    if (IsFreshAndHidden()) return Gossip(Buckets(model_.blocks), PayloadParts(), nullptr);
+    if (IsFresh()) return Gossip(Buckets(model_.blocks), PayloadParts(), nullptr);
     return Gossip(Buckets(model_.blocks, PayloadParts()), PayloadParts(),
                   blocking                  ? &kBlocking
                   : spec_.overlap == "step" ? &kWholeRound
@@ -250,9 +251,7 @@ class MethodRun {
     return MayStopWaiting(job_) && stragglers_ > 0 && 2 * stragglers_ <= workers_ &&
            cluster_.straggler_slowdown >= job_.workers.straggler_factor;
   }
-  bool IsFreshAndHidden() const {
-    return plan_.fresh_workers > 0 && plan_.overlap == OverlapMode::kLayerwise;
-  }
+  bool IsFresh() const { return plan_.fresh_workers > 0; }
   int64_t PayloadParts() const { return plan_.payload == Payload::kWeightsAndMomentum ? 2 : 1; }
   int64_t Fragment(int64_t values) const {
     return (values + spec_.fragments - 1) / spec_.fragments;
@@ -376,20 +375,20 @@ class MethodRun {
     return absl::OkStatus();
   }
 
-  // Each bucket's weights go to one partner after another, over links like the first one's. The
-  // momentum follows the backward pass, and is needed when the next one reaches its bucket.
+  // Each bucket's weights and moments travel during the step. Its update follows the step, to one
+  // partner after another, over links like the first one's.
   std::vector<PartnerTransfer> FreshTransfers(const std::vector<ProfileBlock>& buckets) const {
+    const FreshBytes bytes = FreshBytesOf(spec_.encoding);
     std::vector<PartnerTransfer> transfers;
-    for (const bool is_momentum : {false, true}) {
+    for (const bool is_update : {false, true}) {
       for (const ProfileBlock& bucket : buckets) {
-        Window window = LayerwiseWindow(bucket);
-        if (is_momentum) window = {.after_start = 1 - window.before_end};
         // The link carries other buckets while one is under way, so only the last waits for that.
-        const double relay =
-            !is_momentum && &bucket == &buckets.back() ? cluster_.network.latency : 0;
+        const double relay = is_update && &bucket == &buckets.back() ? cluster_.network.latency : 0;
         for (int64_t partner = 0; partner < plan_.partners; ++partner) {
-          transfers.push_back({window, WireSize(bucket.values),
-                               cluster_.network.message_overhead + (partner > 0 ? relay : 0)});
+          transfers.push_back(
+              {is_update ? kBlocking : kWholeRound,
+               (is_update ? bytes.update : bytes.state) * static_cast<double>(bucket.values),
+               cluster_.network.message_overhead + (partner > 0 ? relay : 0)});
         }
       }
     }
@@ -408,13 +407,14 @@ class MethodRun {
       bytes += transfers.back().bytes;
     }
     pattern.paced = !plan_.algorithm->push_sum && bytes >= kPacedBytes;
-    if (IsFreshAndHidden()) transfers = FreshTransfers(buckets);
+    if (IsFresh()) transfers = FreshTransfers(buckets);
     // Further partners follow the update one by one, over links like the first one's.
-    for (int64_t partner = 1; partner < plan_.partners && !IsFreshAndHidden(); ++partner) {
+    for (int64_t partner = 1; partner < plan_.partners && !IsFresh(); ++partner) {
       transfers.push_back(
           {kBlocking, bytes, cluster_.network.message_overhead + cluster_.network.latency});
     }
-    bytes *= static_cast<double>(plan_.partners);
+    bytes = 0;
+    for (const PartnerTransfer& transfer : transfers) bytes += transfer.bytes;
     const double round = PlayPartners(compute, pattern, transfers);
     out_.step_seconds = round / period_;
     const auto flows = static_cast<double>(

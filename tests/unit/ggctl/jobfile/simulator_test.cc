@@ -170,6 +170,11 @@ TEST(Simulator, StepTimesAreThoseWorkedOutByHand) {
       {"gossip-grad", {"exchange.overlap=step", "exchange.partners=3"}, 1 + 2},
       {"allreduce", {"exchange.partners=3"}, 1 + 1.5},
       {"gossip-grad", {"exchange.overlap=step", "exchange.payload=weights-momentum"}, 2},
+      // Of the three vectors beside the step, one is hidden. The update follows.
+      {"gossip-grad", {"exchange.payload=weights-momentum"}, 3 + 1},
+      {"gossip-grad",
+       {"exchange.payload=weights-momentum", "exchange.encoding=int8"},
+       1 + 4.25 / 32},
       {"gossip-grad", {"exchange.fragments=4", "network.bandwidth=0.5MB/s"}, 2},
       {"gossip-grad", {"exchange.average_every=10"}, 2 + 3.0 / 10},
       // Both workers of a host use its link.

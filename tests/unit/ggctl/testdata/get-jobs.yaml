@@ -108,6 +108,7 @@ items:
         topk_share: 0.01
         tune: none
         tune_except: []
+        max_loss_gap: 0.05
         push_probability: 0.1
         elastic_beta: 0.9
         asynchronous: true
