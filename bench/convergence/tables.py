@@ -38,7 +38,7 @@ def failed(group):
 
 def reason_of(group):
     text = " ".join(str(next(row.get("reason") for row in group if row["exit_code"] != 0)).split())
-    diverged = re.search(r"(step \d+): the training loss is nan", text)
+    diverged = re.search(r"(step \d+): the (training loss is nan|weights have exploded)", text)
     return f"diverged at {diverged[1]}" if diverged else text
 
 

@@ -10,7 +10,7 @@ from sites import HAS_GPU, PACE, Odd, OnGpu, Secured, paced, submit, wait_for_st
 
 SLOWLY = dict.fromkeys(range(2), "step=sleep(100)")  # so long that the speed of the machine is little of a step
 # With the hidden layer frozen no unit can die, and Adam's steps are as long as the rate whatever the gradient. So weights, gradients and the
-# distance of the replicas grow as the rate does, tenfold in each epoch of 40 steps, for some twenty epochs until floats overflow.
+# distance of the replicas grow as the rate does, tenfold in each epoch of 40 steps, for some fourteen epochs until the weights count as exploded.
 GROWING_RATE = ("optimizer.rate_factors.fc1*=0", "model.loss=mean-squared-error", "optimizer.name=adam", "data.train_samples=1280",
                 "train.epochs=30", "learning_rate.base=1e-6", "learning_rate.policy=exponential", "learning_rate.gamma=10")
 

@@ -72,7 +72,9 @@ absl::Status Updater::AfterStep(uint64_t position) {
   const bool due = position % kNormsEvery == 0 || position + 1 == parts_.plan.total_steps ||
                    CheckpointDue(parts_.spec.checkpoint, parts_.plan, position + 1);
   if (!due) return absl::OkStatus();
-  return CheckNotExploded(*parts_.device, *parts_.stream, parts_.network->arena());
+  absl::Status checked = CheckNotExploded(*parts_.device, *parts_.stream, parts_.network->arena());
+  if (IsDiverged(checked)) parts_.metrics->Add(CounterId::kNonFinite, 1, "weights");
+  return checked;
 }
 
 double Updater::RateAt(uint64_t position) const {
