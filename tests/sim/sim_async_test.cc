@@ -91,6 +91,7 @@ TEST_P(SimAsync, DelaysAndDisorderTakeNothingFromTheMean) {
         // The centre is where all meet: late enough.
         if (GetParam() == "easgd") scenario.steps = size < 9 ? 1200 : 2400;
         scenario.spec.encoding = encoding;
+        if (encoded) scenario.model.blocks = {70, 200, 3, 130};  // Smaller tensors are not encoded.
         scenario.network = {
             .seed = seed, .max_delay = absl::Milliseconds(35), .rendezvous = seed % 2 == 0};
         SimCluster cluster(scenario);

@@ -195,6 +195,7 @@ TEST(AverageTellsTheConsensusToo, WithFewerBits) {
   SimScenario scenario = Scenario("local-sgd", 5);
   scenario.spec.period = 4;
   scenario.spec.encoding = "bf16";
+  scenario.model.blocks = {70, 200, 3, 130};  // Smaller tensors are not encoded.
   SimCluster cluster(scenario);
   DenseCluster dense(scenario.model, 5, cluster.worker(0).ParameterOffsets());
   AveragedEvery oracle(4, false);

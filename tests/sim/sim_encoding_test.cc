@@ -15,6 +15,7 @@
 #include "tests/support/sim_oracle.h"
 #include "worker/collective/plan.h"
 #include "worker/exchange/messaging/round_notes.h"
+#include "worker/transport/short_messages.h"
 
 namespace gg {
 namespace {
@@ -32,6 +33,7 @@ TEST_P(ElasticCentre, KeepsItsSumWithTheModelsWhateverTheDelays) {
   for (uint64_t seed = 1; seed <= 4; ++seed) {
     SimScenario scenario;
     scenario.size = size;
+    scenario.model.blocks = EncodedBlocks();
     scenario.model.curvature = 0;
     scenario.model.noise = false;
     scenario.spec.algorithm = "easgd";
@@ -105,6 +107,7 @@ TEST_P(EncodedGroups, StayEqualInsideAndNearTheRuleBetween) {
   const auto& [encoding, overlap] = GetParam();
   SimScenario scenario;
   scenario.size = 4;
+  scenario.model.blocks = EncodedBlocks();
   scenario.steps = 9;
   scenario.average = false;
   scenario.model.curvature = 0;
@@ -162,6 +165,7 @@ TEST_P(WireBytesOf, AreThoseOfTheNetwork) {
   const auto& [method, encoding] = GetParam();
   SimScenario scenario;
   scenario.size = 4;
+  scenario.model.blocks = EncodedBlocks();
   scenario.steps = 12;
   scenario.average = false;
   scenario.spec.algorithm = method == "hierarchical" ? "gossip-grad" : method;
@@ -184,19 +188,31 @@ TEST_P(WireBytesOf, AreThoseOfTheNetwork) {
   cluster.network().on_send = [&](Rank from, Rank, const Tag& tag, ConstBytes bytes) {
     constexpr uint32_t kBodyBlock = 2;
     const bool beyond_steps = tag.channel == Channel::kExchange && tag.step >= RoundNotes::kFirst;
-    if (beyond_steps && tag.block != kBodyBlock) return;
+    if (beyond_steps && (tag.block & ~kMayBeShort) != kBodyBlock) return;
     ++seen[from].first;
     seen[from].second += bytes.size();
   };
   ASSERT_TRUE(cluster.Run().ok());
+  // The bytes that widening adds are known once a message is encoded, which may be after the step.
+  std::map<Rank, uint64_t> late_bytes;
+  std::vector<std::function<void()>> bodies;
+  for (Rank r = 0; r < 4; ++r) {
+    bodies.push_back(
+        [&, r] { late_bytes[r] = cluster.worker(r).exchange().Settle().value().bytes_sent; });
+  }
+  ASSERT_TRUE(cluster.clock().Run(std::move(bodies)).ok());
+  // cocod counts them when it awaits an average, and this run does not await the last of its four.
+  const double uncounted_share = method == "cocod" && encoding != "fp32" ? 0.15 : 0;
   double received = 0, sent = 0;
   for (Rank r = 0; r < 4; ++r) {
     const ExchangeStats& stats = cluster.stats(r);
     const RecordingSink& metrics = cluster.worker(r).metrics();
     EXPECT_GT(stats.bytes_sent, 0u);
     EXPECT_EQ(stats.messages_sent, seen[r].first) << "rank " << r;
-    EXPECT_EQ(stats.bytes_sent, seen[r].second) << "rank " << r;
-    EXPECT_EQ(metrics.counter(CounterId::kGossipBytes, "sent"), seen[r].second);
+    const uint64_t counted = stats.bytes_sent + late_bytes[r];
+    EXPECT_LE(counted, seen[r].second) << "rank " << r;
+    EXPECT_GE(counted, (1 - uncounted_share) * seen[r].second) << "rank " << r;
+    EXPECT_EQ(metrics.counter(CounterId::kGossipBytes, "sent"), counted);
     sent += metrics.counter(CounterId::kGossipBytes, "sent");
     received += metrics.counter(CounterId::kGossipBytes, "received");
   }

@@ -32,6 +32,7 @@ TEST_P(SimPartners, DelaysAndDisorderKeepTheMean) {
         SimScenario scenario = Scenario(size);
         scenario.model.curvature = 0;
         scenario.spec.encoding = encoding;
+        scenario.model.blocks = {70, 200, 3, 130};  // Smaller tensors are not encoded.
         scenario.network = {
             .seed = seed, .max_delay = absl::Milliseconds(40), .rendezvous = seed % 2 == 0};
         scenario.compute = [seed](Rank r, uint64_t step) {

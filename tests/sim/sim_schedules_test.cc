@@ -121,7 +121,7 @@ INSTANTIATE_TEST_SUITE_P(All, EverySchedule, testing::ValuesIn(SchedulesAndSizes
 
 // A worker that rests sends nothing and waits for nobody, so that the step costs it no time.
 TEST(Resting, CostsNoMessageAndNoWait) {
-  SimScenario scenario = Scenario(3, "random", "weights-momentum", "none");
+  SimScenario scenario = Scenario(3, "random", "weights", "none");
   scenario.steps = 30;
   SimCluster cluster(scenario);
   ASSERT_TRUE(cluster.Run().ok());
@@ -130,8 +130,8 @@ TEST(Resting, CostsNoMessageAndNoWait) {
     uint64_t met = 0;
     for (uint64_t step = 0; step < 30; ++step) met += schedule->At(r, step).send_to >= 0 ? 1 : 0;
     EXPECT_LT(met, 30u);
-    EXPECT_EQ(cluster.stats(r).messages_sent, 3 * met);
-    EXPECT_EQ(cluster.stats(r).exchanges_done, 3 * met);
+    EXPECT_EQ(cluster.stats(r).messages_sent, 2 * met);
+    EXPECT_EQ(cluster.stats(r).exchanges_done, 2 * met);
   }
 }
 

@@ -294,11 +294,11 @@ TEST(Torchdistx, HypercubeRefusesSix) {
   context.rank = 0;
   context.group = &group;
   EXPECT_EQ(MakeExchange(std::move(context)).status().code(), absl::StatusCode::kInvalidArgument);
-  SimScenario scenario = Scenario(8, "weights-momentum", "layerwise");
+  SimScenario scenario = Scenario(8, "weights", "layerwise");
   scenario.spec.schedule = "hypercube";
   SimCluster cluster(scenario);
   ASSERT_TRUE(cluster.Run().ok());
-  for (Rank r = 0; r < 8; ++r) EXPECT_EQ(cluster.stats(r).exchanges_done, 3 * scenario.steps);
+  for (Rank r = 0; r < 8; ++r) EXPECT_EQ(cluster.stats(r).exchanges_done, 2 * scenario.steps);
 }
 
 // torchdistx: the schedule's generator was the process's own.
