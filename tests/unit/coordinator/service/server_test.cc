@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <thread>
 
+#include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "proto/codec/version.h"
@@ -197,7 +198,7 @@ TEST_F(ServerTest, AWorkerOfAnotherProtocolIsToldBothVersions) {
   const grpc::Status end = old.End();
   EXPECT_EQ(end.error_code(), grpc::StatusCode::FAILED_PRECONDITION);
   EXPECT_THAT(end.error_message(), HasSubstr("77"));
-  EXPECT_THAT(end.error_message(), HasSubstr("speaks 1"));
+  EXPECT_THAT(end.error_message(), HasSubstr(absl::StrCat("speaks ", kProtocolVersion)));
 }
 
 TEST_F(ServerTest, ANamesakeIsRefusedUntilTheHolderIsGoneAndItsJobGoesOn) {
