@@ -13,6 +13,7 @@ from test_cluster import local_run
 from test_frameworks import TORCHRUN, notes
 
 EXACT = {"exchange__deadline_seconds": 60, "exchange__adaptive_deadline": "false"}
+UNROUNDED = {"exchange__encoding": "fp32"}  # Groups of other sizes would round differently.
 
 
 def script(out, kinds, dtype="float32", epochs=3, width=37):
@@ -39,7 +40,8 @@ def unread(out, epochs):
     ("dtype", "error"), [("float32", 1e-5), pytest.param("bfloat16", 0.05, marks=pytest.mark.long)]
 )
 def test_an_fsdp_group_with_a_ddp_group_equals_two_plain_replicas(tmp_path, dtype, error):
-    groups, plain = train(tmp_path / "groups", "fsdp,ddp", 2, dtype), train(tmp_path / "plain", "plain", 0, dtype)
+    groups = train(tmp_path / "groups", "fsdp,ddp", 2, dtype, **UNROUNDED)
+    plain = train(tmp_path / "plain", "plain", 0, dtype, **UNROUNDED)
     torch.testing.assert_close(groups, plain, atol=error, rtol=0)
     assert [epoch for epoch, _ in notes(tmp_path / "groups", "evaluated")] == [0, 1, 2]
 
@@ -55,9 +57,10 @@ def test_fsdp_processes_send_the_signs_of_their_own_shards(tmp_path):
 
 @pytest.mark.long
 def test_a_checkpoint_resumes_at_another_group_size(tmp_path, monkeypatch):
-    whole = train(tmp_path / "whole", "fsdp,ddp", 2, checkpoint__folder=tmp_path / "saved")
+    whole = train(tmp_path / "whole", "fsdp,ddp", 2, checkpoint__folder=tmp_path / "saved", **UNROUNDED)
     monkeypatch.setenv("GOSSIPGRAD_PROCESSES", "3")
-    resumed = train(tmp_path / "three", "fsdp", 2, checkpoint__resume_from=min(tmp_path.glob("saved/*/checkpoint-*")))
+    first = min(tmp_path.glob("saved/*/checkpoint-*"))
+    resumed = train(tmp_path / "three", "fsdp", 2, checkpoint__resume_from=first, **UNROUNDED)
     torch.testing.assert_close(resumed, whole, atol=1e-5, rtol=0)
     assert len(notes(tmp_path / "three", "final")) == 6 and notes(tmp_path / "three", "read")[0][0] == 1
 
