@@ -27,29 +27,29 @@ import provenance  # type: ignore[import-not-found]  # noqa: E402
 LENGTHS = {"short": 1, "long": 4}
 REPLICAS = (4, 16, 64)
 SOURCES = (
+    "bench/quality/fresh_partners.py",
     "bench/quality/models.py",
     "bench/quality/simulation.py",
     "examples/pytorch/gpt.py",
+    "python/gossipgrad/_exchange/fresh_blocks.py",
     "python/gossipgrad/_optim/adam_correction.py",
 )
 VERSION = (sys.version, torch.__version__, [(ROOT / name).read_text() for name in SOURCES])
 SIGN_SOURCES = ("bench/quality/sign_mean.py", "python/gossipgrad/_exchange/sign_rule.py")
 SIGN_VERSION = (VERSION, [(ROOT / name).read_text() for name in SIGN_SOURCES])
 PRICED = {
-    "defaults: two fresh partners, both in int8": Exchange(16),
-    "one fresh partner, both in int8": Exchange(16, partners=1),
-    "one late partner, both in int8": Exchange(16, overlap=True),
-    "one late partner, both in int8, 3 fragments": Exchange(16, fragments=3),
+    "defaults: two fresh partners": Exchange(16),
+    "one fresh partner": Exchange(16, partners=1),
     "defaults, a tenth of the messages lost": Exchange(16, lost=0.1),
     "defaults, two sites": Exchange(16, sites=2),
-    "weights: three partners": Exchange(16, momentum=False),
-    "weights: three partners, a tenth of the messages lost": Exchange(16, momentum=False, lost=0.1),
-    "weights: three partners, two sites": Exchange(16, momentum=False, sites=2),
-    "weights: two partners": Exchange(16, momentum=False, partners=2),
-    "weights: one fresh partner": Exchange(16, momentum=False, overlap=False),
-    "weights: one late partner": Exchange(16, momentum=False, partners=1),
-    "weights: one late partner, 3 fragments": Exchange(16, momentum=False, fragments=3),
-    "weights: one late partner, 12 fragments": Exchange(16, momentum=False, fragments=12),
+    "weights: three partners": Exchange(16, weights_only=True),
+    "weights: three partners, a tenth of the messages lost": Exchange(16, weights_only=True, lost=0.1),
+    "weights: three partners, two sites": Exchange(16, weights_only=True, sites=2),
+    "weights: two partners": Exchange(16, weights_only=True, partners=2),
+    "weights: one fresh partner": Exchange(16, weights_only=True, overlap=False),
+    "weights: one late partner": Exchange(16, weights_only=True, partners=1),
+    "weights: one late partner, 3 fragments": Exchange(16, weights_only=True, fragments=3),
+    "weights: one late partner, 12 fragments": Exchange(16, weights_only=True, fragments=12),
 }
 
 
@@ -62,7 +62,7 @@ class Run(NamedTuple):
 
 
 def measure(run: Run) -> tuple[float, float]:
-    """The model's figure, and sign-mean's bits."""
+    """The model's figure, and the bits that train() returns."""
     version = SIGN_VERSION if run.exchange.signs else VERSION
     kept = ROOT / "build/bench/quality" / hashlib.sha256(repr((run, version)).encode()).hexdigest()
     if not kept.exists():
@@ -102,14 +102,16 @@ def mean(run: Run, seeds: int) -> float:
 
 
 def gaps(options: argparse.Namespace) -> Iterator[list[str]]:
-    yield ["model", "replicas", "all-reduce", "gossip, same rate", *["gossip, best rate"] * (not options.same_rate)]
+    headings = ["model", "replicas", "bits", "all-reduce", "gossip, same rate"]
+    yield [*headings, *["gossip, best rate"] * (not options.same_rate)]
     for name in options.models:
         digits = 3 if MODELS[name].figure == "loss" else 2
         for replicas in options.replicas:
             reference = all_reduce(name, replicas, options)
-            exchange = Exchange(replicas, momentum=False if options.weights_only else None, partners=options.partners)
+            exchange = Exchange(replicas, weights_only=options.weights_only, partners=options.partners)
             figure, same = mean(reference, options.seeds), reference._replace(exchange=exchange)
-            row = [f"{name}: {MODELS[name].figure}", str(replicas), f"{figure:.{digits}f} at {reference.rate}"]
+            row = [f"{name}: {MODELS[name].figure}", str(replicas), f"{measure(same)[1]:.0f}"]
+            row.append(f"{figure:.{digits}f} at {reference.rate}")
             row.append(f"{mean(same, options.seeds) - figure:+.{digits}f}")
             if not options.same_rate:
                 best = at_best_rate(same)  # by one seed, which the others may overrule

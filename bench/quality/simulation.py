@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 
 import torch
+from fresh_partners import FreshPartners
 from sign_mean import SignMean
 from torch import Tensor, nn
 from torch.func import functional_call, vmap
@@ -38,40 +39,36 @@ class Exchange:
     signs: bool = False  # sign-mean, which reads only `fragments`
     plain_adam: bool = False
     rotate: bool = True
-    momentum: bool | None = None
+    weights_only: bool = False  # as under `payload: weights`, which the next two imply
     overlap: bool | None = None  # The first partner's message is a step old, as under `overlap: step`.
-    partners: int = 0
     fragments: int = 1  # real ones begin at a turn that the seed draws
-    int8: bool | None = None  # a real job rounds by other random numbers, and spares small tensors of the weights
-    lost: float = 0  # the share of the messages that never arrive
+    partners: int = 0
+    exact: bool = False  # Fresh partners get their messages in fp32.
+    lost: float = 0  # the share of the exchanges that fail
     sites: int = 1  # of equal size
 
     @property
-    def has_momentum(self) -> bool:
-        is_gossip = not (self.all_reduce or self.signs)
-        return is_gossip and self.replicas >= 8 if self.momentum is None else self.momentum
+    def is_fresh(self) -> bool:
+        return not (self.all_reduce or self.signs or self.weights_only or self.overlap or self.fragments > 1)
 
     @property
     def is_late(self) -> bool:
-        return not self.has_momentum or self.fragments > 1 if self.overlap is None else self.overlap
-
-    @property
-    def is_int8(self) -> bool:
-        return self.has_momentum and self.replicas >= 8 if self.int8 is None else self.int8
+        return not self.is_fresh and self.overlap is not False
 
     @property
     def partner_count(self) -> int:
-        if self.partners or self.replicas <= 8 or self.overlap is not None or self.fragments > 1:
+        if self.partners or self.overlap is not None or self.fragments > 1:
             return self.partners or 1
-        return 2 if self.has_momentum else 3 if self.replicas <= 32 else 4
+        if self.is_fresh:
+            return 1 if self.replicas <= 4 else 2
+        return 1 if self.replicas <= 8 else 3 if self.replicas <= 32 else 4
 
     @property
     def matched_workers(self) -> float:
         """The p of Adam's correction, as WorkersToMatch in core/spec/exchange/plan.h has it."""
-        if self.has_momentum and not self.is_late:
+        if self.is_fresh:
             return self.replicas
-        mix_steps = self.fragments / (4 if self.signs else self.partner_count)
-        return max(workers_to_match(self.replicas, mix_steps), 2 if self.has_momentum else 1)
+        return workers_to_match(self.replicas, self.fragments / (4 if self.signs else self.partner_count))
 
 
 def sources(exchange: Exchange) -> Iterator[Tensor]:
@@ -95,22 +92,19 @@ def sources_by_site(exchange: Exchange) -> Iterator[Tensor]:
         yield (torch.where(place == 0, other_site[:, None], own_site[:, None]) * size + place).flatten()
 
 
-def in_int8(rows: Tensor) -> Tensor:
-    """Blocks of 64 values share a power of two, and all replicas round by the same random numbers."""
-    blocks = nn.functional.pad(rows, (0, -rows.shape[1] % 64)).view(len(rows), -1, 64)
-    scales = (blocks.abs().amax(2, keepdim=True) / 127).clamp(min=1e-30).log2().ceil().exp2()
-    return (blocks / scales).add_(torch.rand(blocks.shape[1:])).floor_().mul_(scales).flatten(1)[:, : rows.shape[1]]
-
-
 def train(training: Training, exchange: Exchange) -> float:
-    """Leaves the job's final model in `training.model`. Returns sign-mean's bits a parameter and step, else 0."""
+    """Leaves the job's final model in `training.model`. Returns the bits that were sent a parameter and step.
+
+    They are 0 unless the partners are fresh, or signs travel.
+    """
     model, size = training.model, exchange.replicas
     named = dict(model.named_parameters())
     weights = nn.Parameter(nn.utils.parameters_to_vector(named.values()).detach().repeat(size, 1))
     buffers = {name: torch.stack([buffer] * size) for name, buffer in model.named_buffers()}
     optimizer = training.optimizer([weights])
     if not (exchange.all_reduce or exchange.plain_adam):
-        SecondMoment(optimizer).workers = exchange.matched_workers
+        correction = SecondMoment(optimizer)
+        correction.workers, correction.is_mixed = exchange.matched_workers, exchange.is_fresh
     sizes = [weight.numel() for weight in named.values()]
     signs = SignMean(weights.detach(), sizes, exchange.fragments) if exchange.signs else None
 
@@ -120,27 +114,25 @@ def train(training: Training, exchange: Exchange) -> float:
         result: Tensor = functional_call(model, (own, own_buffers), batch)
         return result
 
-    def mixed_vectors(fragment: int) -> list[Tensor]:
-        state = optimizer.state[weights] if exchange.has_momentum else {}
-        vectors = [weights.detach(), *(state[key] for key in ("exp_avg", "momentum_buffer") if key in state)]
-        return [vector.tensor_split(exchange.fragments, dim=1)[fragment] for vector in vectors]
+    def moments() -> dict[str, Tensor]:
+        keys = {"exp_avg": "first", "momentum_buffer": "first", "exp_avg_sq": "second"}
+        return {keys[key]: value for key, value in optimizer.state[weights].items() if key in keys}
 
-    def differences(fragment: int, source: Tensor) -> list[Tensor]:
-        sent = [in_int8(vector) if exchange.is_int8 else vector for vector in mixed_vectors(fragment)]
-        found = [vector.index_select(0, source).sub_(vector) for vector in sent]
-        arrived = torch.rand(size, 1) >= exchange.lost if exchange.lost else None
-        return found if arrived is None else [vector.mul_(arrived) for vector in found]
+    def part(fragment: int) -> Tensor:
+        return weights.detach().tensor_split(exchange.fragments, dim=1)[fragment]
 
-    def mix(fragment: int, changes: list[Tensor]) -> None:
-        # A message from before the first update has no momentum.
-        for vector, change in zip(mixed_vectors(fragment), changes, strict=False):
-            vector.add_(change, alpha=0.5)
+    def difference(fragment: int, source: Tensor) -> Tensor:
+        found = part(fragment).index_select(0, source).sub_(part(fragment))
+        return found.mul_(torch.rand(size, 1) >= exchange.lost) if exchange.lost else found
 
+    fresh = FreshPartners(weights.detach(), sizes, not exchange.exact, exchange.lost) if exchange.is_fresh else None
+    partners: list[Tensor] = []
     schedule = sources_by_site(exchange)
     for step, rate in enumerate(training.rates):
         if step % exchange.fragments == 0:
-            first, *later = (next(schedule) for _ in range(exchange.partner_count))
-        batch = tuple(part.view(-1, size, *part.shape[1:]).transpose(0, 1) for part in training.batches(step))
+            earlier, partners = partners, [next(schedule) for _ in range(exchange.partner_count)]
+            first, *later = partners if step else partners[:1]  # A job's first step has one partner.
+        batch = tuple(rows.view(-1, size, *rows.shape[1:]).transpose(0, 1) for rows in training.batches(step))
         with sdpa_kernel(SDPBackend.MATH):  # the others have no rule for vmap
             (gradient,) = torch.autograd.grad(vmap(loss)(weights, buffers, batch).sum(), weights)
         if exchange.all_reduce:
@@ -152,16 +144,21 @@ def train(training: Training, exchange: Exchange) -> float:
             optimizer.step()
             signs.exchange(step)
             continue
+        if fresh:
+            fresh.before_update(moments(), [first, *later], earlier or partners)
+            optimizer.step()
+            fresh.after_update()
+            continue
         fragment = step % exchange.fragments
-        early = differences(fragment, first) if exchange.is_late else None
+        early = difference(fragment, first) if exchange.is_late else None
         optimizer.step()
-        mix(fragment, differences(fragment, first) if early is None else early)
-        for source in later if step and not exchange.all_reduce else ():
-            mix(fragment, differences(fragment, source))
+        part(fragment).add_(difference(fragment, first) if early is None else early, alpha=0.5)
+        for source in later if not exchange.all_reduce else ():
+            part(fragment).add_(difference(fragment, source), alpha=0.5)
 
     if signs:
         signs.exchange(None)
     nn.utils.vector_to_parameters(weights.detach().mean(0), named.values())
     for name, buffer in model.named_buffers():
         buffer.copy_(buffers[name][0] if exchange.all_reduce else buffers[name].double().mean(0))
-    return signs.bits / len(training.rates) if signs else 0
+    return (signs.bits if signs else fresh.bits if fresh else 0) / len(training.rates)

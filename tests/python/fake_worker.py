@@ -179,7 +179,7 @@ class Worker:
         self.plan = plan
         length = {"samples", "batch_size"} if "samples" in plan else {"steps"}
         tensors = {"weights", "buffers", "unmixed_buffers", "mirrored", "scratch", "layout", "codec", "has_16_bits"}
-        tensors |= {"momentum", "momentum_obstacle"}
+        tensors |= {"momentum", "momentum_obstacle", "first_moments", "second_moments"}
         assert (
             plan.keys() - {"start", "start_read", "warnings", "device", "traits"}
             == {"op", "version", "epochs", "gaps", "processes", "cuts", *tensors} | length
@@ -200,10 +200,12 @@ class Worker:
 
         weights, buffers, gradients = place(plan["weights"]), place(plan["buffers"]), place(plan["weights"])
         (scratch,) = place([{"shape": [plan["scratch"]]}])
+        second_moments = place(plan["weights"])
         descriptor = os.memfd_create("fake-worker")
         os.ftruncate(descriptor, end)
         memory = torch.frombuffer(mmap.mmap(descriptor, end), dtype=torch.float32)
-        self._weights, self.gradients = memory[: gradients[0] // 4], memory[gradients[0] // 4 :]
+        self._weights = memory[: gradients[0] // 4]
+        self.gradients = memory[gradients[0] // 4 : second_moments[0] // 4]
         if "steps" in plan:
             self.per_epoch, self.total = -(-plan["steps"] // plan["epochs"]), plan["steps"]
             assert self.per_epoch * (plan["epochs"] - 1) < self.total
@@ -211,6 +213,7 @@ class Worker:
             self.per_epoch = -(-plan["samples"] // (plan["batch_size"] * self.size))
             self.total = self.per_epoch * plan["epochs"]
         offsets = {"weights": weights, "buffers": buffers, "gradients": gradients, "scratch": scratch}
+        offsets["second_moments"] = second_moments
         self._send(
             "opened", b"", descriptor, bytes=end, steps_per_epoch=self.per_epoch, total_steps=self.total, **offsets
         )

@@ -18,6 +18,8 @@ def copies_for_the_same_bits(out, exchange, **fields):
         command = [sys.executable, ROOT / "tests/python/scripts/mirrored.py", out, device]
         assert local_run(2, command, exchange__adaptive_deadline="false", **fields)[0]["warnings"] == []
     (shared, _), (mirrored, copied) = (torch.load(out / f"{device}-1.pt") for device in ("cpu", "xpu"))
+    # A mirror is mixed at the end of the step, and so after this mean.
+    torch.testing.assert_close(mirrored.pop("mean"), shared.pop("mean"))
     torch.testing.assert_close(mirrored, shared, rtol=0, atol=0)
     return copied
 

@@ -48,6 +48,21 @@ def test_a_constant_gradient_never_overshoots_much(settings):
     assert steps[0] == pytest.approx(1) and steps.max() < 1.4 and steps[-1] > 0.7
 
 
+def test_a_mixed_first_moment_soon_stands_for_the_gradient():
+    """Else the noise of the first steps stays in the second moment, and slows a thousand later ones."""
+    gradients = torch.randn(40, 2000, generator=torch.Generator().manual_seed(0))
+    weight = torch.nn.Parameter(torch.zeros(2000))
+    optimizer = torch.optim.Adam([weight])
+    correction = SecondMoment(optimizer)
+    correction.workers, correction.is_mixed = 16, True
+    for gradient in gradients:
+        weight.grad = gradient
+        optimizer.step()
+        optimizer.state[weight]["exp_avg"].zero_()  # The mean of many workers' noise.
+    ddp = (1 - 0.999**40) / 16
+    assert optimizer.state[weight]["exp_avg_sq"].mean() < 1.6 * ddp
+
+
 def test_a_fused_step_that_a_scaler_skips_leaves_the_moments_alone():
     weight, optimizer = adam(6, fused=True)
     unscaled = adam(6, fused=True)
@@ -143,7 +158,7 @@ def test_the_simulation_ends_with_the_model_of_real_workers(tmp_path, algorithm,
     command = [sys.executable, simulated.__file__]
     local_run(workers, command, exchange__algorithm=algorithm, model__output=output, **fields)
     training = simulation.Training(simulated.Model(), simulated.adam, simulated.batch, simulated.RATES, max_norm=1)
-    settings = {"all_reduce": algorithm == "allreduce", "rotate": False, "partners": partners, "int8": False}
+    settings = {"all_reduce": algorithm == "allreduce", "rotate": False, "partners": partners, "exact": True}
     exchange = simulation.Exchange(workers, **settings)
     simulation.train(training, exchange)
     torch.testing.assert_close(load_file(output), training.model.state_dict(), atol=1e-4, rtol=0)

@@ -49,7 +49,7 @@ TEST_P(FaultFree, EverythingIsMixedAndTheReplicasEndEqual) {
   ASSERT_TRUE(cluster.Run().ok());
   for (Rank r = 0; r < scenario.size; ++r) {
     EXPECT_EQ(cluster.steps_done(r), scenario.steps);
-    EXPECT_EQ(cluster.stats(r).exchanges_done, 3 * scenario.steps);
+    EXPECT_EQ(cluster.stats(r).exchanges_done, 6 * scenario.steps);
     EXPECT_EQ(cluster.stats(r).exchanges_skipped, 0u);
     EXPECT_TRUE(cluster.average_status(r).ok()) << cluster.average_status(r);
     EXPECT_TRUE(cluster.worker(r).incidents().empty());
@@ -235,7 +235,8 @@ TEST(Sim, AWorkerThatFallsSilentCostsAFractionOfItsDeadlines) {
 }
 
 TEST(Sim, DroppedMessagesAreCountedExactly) {
-  SimScenario scenario = Scenario(5);
+  SimScenario scenario = Scenario(5, "weights");
+  scenario.spec.bucket_bytes = 250;
   scenario.steps = 12;
   scenario.average = false;
   SimCluster cluster(scenario);

@@ -77,6 +77,52 @@ TEST(FreshGossipSim, WaitsForASecondPartnerThatIsWithinItsDeadline) {
   EXPECT_LT(DistanceToOracle(cluster, scenario), 1e-5) << cluster.transcript();
 }
 
+TEST(FreshGossipSim, RoundedMessagesKeepTheMeanAndTheReplicasClose) {
+  for (const char* encoding : {"int8", "bf16"}) {
+    SimScenario scenario = Fresh(9, 2);
+    scenario.model.curvature = 0;  // The gradients do not depend on the weights.
+    SimCluster exact(scenario);
+    scenario.spec.encoding = encoding;
+    SimCluster rounded(scenario);
+    ASSERT_TRUE(exact.Run().ok());
+    ASSERT_TRUE(rounded.Run().ok());
+    EXPECT_LT(rounded.stats(0).bytes_sent, 0.7 * exact.stats(0).bytes_sent);
+    double exact_spread = 0;
+    double rounded_spread = 0;
+    for (const size_t i : exact.worker(0).ParameterOffsets()) {
+      const double mean = scenario.model.MeanAfter(scenario.steps, scenario.size, i);
+      double sum = 0;
+      for (Rank rank = 0; rank < scenario.size; ++rank) {
+        const double weight = rounded.worker(rank).arena().weights()[i];
+        sum += weight;
+        rounded_spread += std::pow(weight - mean, 2);
+        exact_spread += std::pow(exact.worker(rank).arena().weights()[i] - mean, 2);
+      }
+      ASSERT_NEAR(sum / scenario.size, mean, 1e-5) << encoding;
+    }
+    EXPECT_LT(rounded_spread, 4 * exact_spread) << encoding;
+  }
+}
+
+// Those who wait for it send their later messages late, but not too late.
+TEST(FreshGossipSim, OnlyAFrozenWorkerIsBlamed) {
+  SimScenario scenario = Fresh(9, 2);
+  scenario.steps = 5;
+  scenario.compute = [](Rank rank, uint64_t step) {
+    return rank == 3 && step == 4 ? absl::Minutes(1) : absl::Milliseconds(10);
+  };
+  SimCluster cluster(scenario);
+  ASSERT_TRUE(cluster.Run().ok());
+  int blames = 0;
+  for (Rank rank = 0; rank < scenario.size; ++rank) {
+    for (const PartnerIncident& incident : cluster.worker(rank).incidents()) {
+      EXPECT_TRUE(rank == 3 || incident.partner == 3) << incident.detail;
+      ++blames;
+    }
+  }
+  EXPECT_GT(blames, 0);
+}
+
 TEST(FreshGossipSim, LostMessagesCostOnlyTheirMixes) {
   SimScenario scenario = Fresh(8, 2);
   scenario.steps = 60;
@@ -134,10 +180,10 @@ TEST(FreshGossipSim, AStragglerHoldsUpNobodyAndStillMixes) {
   for (Rank rank = 0; rank < 6; ++rank) {
     const ExchangeStats& stats = cluster.stats(rank);
     EXPECT_EQ(stats.exchanges_skipped, 0u);
-    // Waiting for the straggler would add 22 ms to each step, and the two hops take 2 ms.
-    EXPECT_LT(stats.waited, 20 * absl::Milliseconds(4)) << rank;
-    // A punctual member mixes 8 parcels with each of 2 partners in a step.
-    EXPECT_GE(stats.exchanges_done, rank == 2 ? 4u : 18u * 2 * 8) << rank;
+    // Waiting for the straggler would add 22 ms to each step, and the hops take 6 ms.
+    EXPECT_LT(stats.waited, 20 * absl::Milliseconds(7)) << rank;
+    // A punctual member mixes 12 messages with each of 2 partners in a step.
+    EXPECT_GE(stats.exchanges_done, rank == 2 ? 4u : 18u * 2 * 12) << rank;
   }
 }
 

@@ -126,12 +126,17 @@ void SimOracle::Step(uint64_t step) {
   } else if (gradients_) {
     g = PulledTowardsPartner(g, g, step);
   }
+  // Fresh partners get the momentum before the update, and are those of the step before.
+  const bool is_fresh = momentum_too_ && !step_overlap_ && schedule_->name() != "hierarchical";
+  const uint64_t hops = step == 0 ? 1 : partners_;  // A job's first step has one partner.
+  for (uint64_t hop = 0; is_fresh && step > 0 && hop < hops; ++hop) {
+    v_ = PulledTowardsPartner(v_, v_, (step - 1) * partners_ + hop);
+  }
   Apply(g, step);
   if (!gradients_ && !step_overlap_) {
-    // A job's first step has one partner.
-    for (uint64_t hop = 0; hop < (step == 0 ? 1 : partners_); ++hop) {
+    for (uint64_t hop = 0; hop < hops; ++hop) {
       w_ = PulledTowardsPartner(w_, w_, step * partners_ + hop);
-      if (momentum_too_) v_ = PulledTowardsPartner(v_, v_, step * partners_ + hop);
+      if (momentum_too_ && !is_fresh) v_ = PulledTowardsPartner(v_, v_, step * partners_ + hop);
     }
   }
 }

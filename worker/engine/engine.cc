@@ -20,7 +20,6 @@
 #include "worker/engine/speed.h"
 #include "worker/engine/state/recipe.h"
 #include "worker/engine/state/replica_files.h"
-#include "worker/exchange/messaging/packed_codec.h"
 #include "worker/optim/param_ranges.h"
 
 namespace gg {
@@ -174,21 +173,10 @@ absl::StatusOr<std::unique_ptr<Stepper>> Engine::MakeStepper(const StepperContex
                                 [this] {
                                   if (o_.on_finished) o_.on_finished(*network_);
                                 },
-                            .all_pack = all_pack_,
                             .data = data_spec_,
                             .best = spec_.train.keep_best ? &best_ : nullptr,
                             .starting_model = [this] { return StartingModel(); }},
                            context);
-}
-
-absl::Status Engine::CompareMembers(const Standing& /*all*/, const ExchangeSpec& exchange,
-                                    const KeepCommon& keep_common) {
-  all_pack_ = false;
-  if (!MayPack(exchange)) return absl::OkStatus();
-  std::vector<uint64_t> traits = {device().uses_host_memory() ? 1u : 0u};
-  GG_RETURN_IF_ERROR(keep_common(traits));
-  all_pack_ = traits.front() != 0;
-  return absl::OkStatus();
 }
 
 absl::StatusOr<Recipe> Engine::RecipeFor(const model::Graph& graph) {

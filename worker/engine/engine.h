@@ -51,8 +51,6 @@ class Engine final : public Workload {
 
   absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const override;
   absl::StatusOr<std::unique_ptr<Stepper>> MakeStepper(const StepperContext& context) override;
-  absl::Status CompareMembers(const Standing& all, const ExchangeSpec& exchange,
-                              const KeepCommon& keep_common) override;
 
   absl::StatusOr<ReplicaSnapshot> Snapshot() override;
   absl::Status CheckStored(const StoredReplica& stored) override;
@@ -86,8 +84,7 @@ class Engine final : public Workload {
   std::unique_ptr<Network> network_;
   FrozenWeights frozen_;
   BestEpoch best_;
-  bool all_pack_ = false;  // as in EngineParts
-  WorkloadFacts facts_;    // of the initial weights
+  WorkloadFacts facts_;  // of the initial weights
 };
 
 }  // namespace gg

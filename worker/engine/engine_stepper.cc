@@ -18,8 +18,6 @@
 #include "worker/engine/state/replica_copy.h"
 #include "worker/engine/step_loop.h"
 #include "worker/engine/updater.h"
-#include "worker/exchange/messaging/host_codec.h"
-#include "worker/exchange/messaging/packed_codec.h"
 #include "worker/hybrid/hybrid_exchange.h"
 
 namespace gg {
@@ -41,17 +39,6 @@ int DecodeThreads(const DataSpec& data, const Device& device) {
 uint64_t ShardMemoryBytes(const DataSpec& data) {
   if (data.memory_mib > 0) return static_cast<uint64_t>(data.memory_mib) << 20;
   return static_cast<uint64_t>(std::min(MemoryLimit() / 8, int64_t{1} << 30));
-}
-
-// Requests of stragglers keep the arena's ordinary codec.
-void PackFreshMessages(ExchangeContext& exchange) {
-  const auto plain = std::make_shared<const ExchangeContext>(exchange.WithoutCallbacks());
-  exchange.make_codec = [plain](const std::vector<Parcel>& parcels,
-                                CodecUse use) -> absl::StatusOr<std::shared_ptr<FragmentCodec>> {
-    if (use != CodecUse::kAllAtOnce) return MakeCodec(*plain, parcels, use);
-    return MakePackedCodec(*plain->device, *plain->arena, plain->arena->momentum(), parcels,
-                           plain->seed);
-  };
 }
 
 class EngineStepper final : public Stepper {
@@ -113,7 +100,6 @@ class EngineStepper final : public Stepper {
   absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeStrategy(
       ExchangeContext exchange) override {
     updater_->Serve(exchange);
-    if (parts_.all_pack) PackFreshMessages(exchange);
     if (!view_.exchange.algorithm->splits_layers) return MakeExchange(std::move(exchange));
     if (!parts_.device->uses_host_memory()) {
       return absl::InvalidArgumentError(absl::StrCat(

@@ -36,7 +36,6 @@ struct EngineParts {
   std::shared_ptr<BadRecords> bad_records = nullptr;  // of the whole run; null: of this view
   std::function<void()> on_thread_start = nullptr;    // as in SampleLoaderOptions
   std::function<void()> on_finished = nullptr;
-  bool all_pack = false;  // The members use worker/exchange/messaging/packed_codec.h.
   std::optional<DataSpec> data = std::nullopt;  // in the place of the job's
   BestEpoch* best = nullptr;                    // of the whole run; null: the last model is kept
   // Returns the weights that the job has started from, or null if they are not to be had.

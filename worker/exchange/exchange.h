@@ -27,8 +27,10 @@
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
 #include "absl/time/time.h"
 #include "core/clock.h"
 #include "core/incident.h"
@@ -45,8 +47,10 @@ namespace gg {
 
 class FragmentCodec;
 class SignReplica;
-enum class CodecUse;
 struct Parcel;
+namespace fresh {
+class Replica;
+}
 
 // Whom a step's exchange was with, in which round of the schedule (rounds.h).
 struct Meeting {
@@ -110,8 +114,13 @@ struct ExchangeContext {
   std::shared_ptr<SignReplica> sign_replica;
   // If set, gossip-grad mixes the replica through the codecs that it makes, and not in the arena.
   std::function<absl::StatusOr<std::shared_ptr<FragmentCodec>>(const std::vector<Parcel>&,
-                                                               CodecUse)>
+                                                               const std::string& encoding)>
       make_codec;
+  // Likewise, with fresh partners.
+  std::shared_ptr<fresh::Replica> fresh_replica;
+  size_t note_bytes = 0;  // of StepMixing::notes
+  // The replica's owner calls StepMixing::AfterUpdate in every step.
+  bool mixes_on_request = false;
   // Applies the optimizer to one block with the rate of `step`, which may be the step before the
   // current one: with gradients exchanged layer by layer, the update waits for the partner until
   // the block is next needed.
@@ -152,22 +161,27 @@ class StragglerControl {
   virtual void SkipRounds(uint64_t /*at_least*/) {}
 };
 
-// Lets the owner of a replica that is one block, as a script's is, wait for each part only when it
-// needs it. The calls take the place of BlockNeeded, and come in this order on all members.
-// GradientReady makes up for those that are missing.
+// Lets the owner of a replica that is one block, as a script's is, say when a step's mixes land.
+// The calls come between BeginStep and GradientReady. Only AfterUpdate changes the weights.
 class StepMixing {
  public:
   virtual ~StepMixing() = default;
 
-  virtual const std::vector<Fragment>& buckets() const = 0;
-  // After BeginStep: whether anything is left to mix.
-  virtual bool IsOpen() const = 0;
-  // Mixes the weights of one bucket. Buckets ascend.
-  virtual absl::Status WeightsNeeded(int bucket) = 0;
-  // Waits for the momentum of all partners but the last, so that it can travel to that one.
-  virtual absl::Status PassOnMomentum() = 0;
-  // Before the update.
-  virtual absl::Status MomentumNeeded() = 0;
+  // Before BeginStep: bits that travel with the weights of fresh partners, note_bytes at most.
+  virtual void SetNotes(absl::string_view /*notes*/) {}
+  // After BeforeUpdate: the union of these bits with the partners'.
+  virtual absl::string_view notes() { return ""; }
+
+  // While the owner computes: sends what has come from one partner on to the next, without a wait.
+  virtual absl::Status PassOnArrivals() { return absl::OkStatus(); }
+  virtual bool HasMoreToPassOn() const { return false; }
+  // Runs `action`, which may wait for other members. Those need not wait for this one's update.
+  virtual void WhileAway(absl::FunctionRef<void()> action) { action(); }
+
+  // Mixes the optimizer's moments. Idempotent.
+  virtual absl::Status BeforeUpdate() { return absl::OkStatus(); }
+  // Serves the partners, and mixes the weights if it `mixes`. Once in a step.
+  virtual absl::Status AfterUpdate(bool mixes) = 0;
 };
 
 // What of a replica is up to date, where the members have split the model among them.
@@ -220,7 +234,7 @@ class ExchangeStrategy {
   // Lives as long as this strategy. May be called from any thread.
   virtual StragglerControl& stragglers() { return no_stragglers_; }
 
-  // Null unless the strategy mixes a replica of one block during the step. Lives as long as it.
+  // Null unless the strategy can mix a replica of one block on request. Lives as long as it.
   virtual StepMixing* step_mixing() { return nullptr; }
 
  private:

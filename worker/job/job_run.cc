@@ -18,7 +18,6 @@
 #include "proto/codec/job_spec_codec.h"
 #include "proto/codec/view_codec.h"
 #include "worker/elastic/batch_shares.h"
-#include "worker/exchange/messaging/packed_codec.h"
 #include "worker/exchange/schedule_of.h"
 #include "worker/job/job_files.h"
 
@@ -164,16 +163,10 @@ JobRun::Next JobRun::Start() {
   const TrainingPlan announced = plan_;
   const absl::StatusOr<bool> has_sites = membership_.FindSites(kMinRendezvousTimeout);
   if (!has_sites.ok()) return AfterBrokenTalk(has_sites.status());
-  // A job whose replicas start equal may begin without the rendezvous that chooses its codec.
-  const bool chooses_codec = !workload_->facts().starts_unequal && MayPack(ComparedExchange());
-  if (chooses_codec) {
-    if (absl::Status agreed = CompareMembers({}, kMinRendezvousTimeout); !agreed.ok())
-      return AfterBrokenTalk(std::move(agreed));
-  }
   if (spec_.exchange.proportional_batches && here().group != nullptr) {
     if (absl::Status agreed = UseProportionalBatches(); !agreed.ok())
       return AfterBrokenTalk(std::move(agreed));
-  } else if (orders_.contiguous_shards() || *has_sites || chooses_codec) {
+  } else if (orders_.contiguous_shards() || *has_sites) {
     GG_RETURN_IF_ERROR(MakeTrainer());
   }
   JobRecovery::Resumed resumed = recovery_->ResumeSavedModel(announced);
@@ -338,12 +331,10 @@ JobRun::Next JobRun::Rendezvous() {
   return JobRunState::kTraining;
 }
 
-ExchangeSpec JobRun::ComparedExchange() {
-  return TunedForView(spec_, tuning_, here().view.size(), /*all_mix_momentum=*/true).exchange;
-}
-
 absl::Status JobRun::CompareMembers(const Standing& all, absl::Duration timeout) {
-  return workload_->CompareMembers(all, ComparedExchange(), [&](std::vector<uint64_t>& traits) {
+  const JobSpec wanted =
+      TunedForView(spec_, tuning_, here().view.size(), /*all_mix_momentum=*/true);
+  return workload_->CompareMembers(all, wanted.exchange, [&](std::vector<uint64_t>& traits) {
     return membership_.KeepCommon(traits, timeout);
   });
 }

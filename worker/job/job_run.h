@@ -82,8 +82,6 @@ class JobRun {
   absl::Status MakeTrainer(std::vector<int64_t> batches = {},
                            std::optional<Standing> standing = {});
   absl::Status UseProportionalBatches();
-  // The exchange of the present view, as far as all its members can compare their traits for it.
-  ExchangeSpec ComparedExchange();
   // Every member must call this at the same point, before it makes the view's trainer.
   absl::Status CompareMembers(const Standing& all, absl::Duration timeout);
   // For each view, since the steps depend on the number of workers.

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "core/spec/averages.h"
 #include "core/spec/exchange/coded.h"
@@ -14,10 +15,10 @@
 #include "core/status.h"
 #include "worker/arena/lazy_device.h"
 #include "worker/exchange/finite.h"
-#include "worker/exchange/messaging/packed_codec.h"
 #include "worker/script/replica/bucketed_allreduce.h"
 #include "worker/script/replica/coded_buckets.h"
 #include "worker/script/replica/script_codec.h"
+#include "worker/script/replica/script_fresh.h"
 #include "worker/script/round_end.h"
 #include "worker/train/checkpoint_due.h"
 #include "worker/train/explosion.h"
@@ -33,6 +34,13 @@ constexpr int kPauseFactor = 10;
 constexpr absl::Duration kMinPause = absl::Milliseconds(100);
 // Below this many exchanges, a share of skipped ones says nothing unless it is all of them.
 constexpr uint64_t kMinExchangesJudged = 10;
+
+// The script notes in which of the last 32 steps each weight had a gradient.
+constexpr size_t kNoteBytesPerWeight = 4;
+
+std::string NotesIn(const ScriptFrame& request) {
+  return absl::HexStringToBytes(TextIn(request.keys, "notes"));
+}
 
 std::optional<double> LossIn(const NamedNumbers& numbers) {
   const auto found = numbers.find("loss");
@@ -56,7 +64,7 @@ class ScriptStepper final : public Stepper {
   }
 
   ~ScriptStepper() override {
-    for (const std::shared_ptr<ScriptCodec>& codec : codecs_) codec->Close();
+    if (codec_ != nullptr) codec_->Close();
   }
 
   absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeStrategy(
@@ -64,8 +72,17 @@ class ScriptStepper final : public Stepper {
     exchange.update = [this](BlockIndex, uint64_t) { return Update(); };
     const ExchangeSpec& spec = view_.spec.exchange;
     const bool is_coded = CodedBits(exchange.spec.encoding) > 0;
-    if (shared_.alone() || !(shared_.parts.all_encode || is_coded || sends_momentum()))
-      return MakeExchange(std::move(exchange));
+    if (shared_.alone()) return MakeExchange(std::move(exchange));
+    const bool is_fresh = PlanOf(spec).fresh_workers > 0;
+    const bool uses_slots = shared_.parts.all_encode || (sends_momentum() && !is_fresh);
+    if (is_fresh) {
+      exchange.fresh_replica = FreshReplica(exchange.seed);
+      exchange.note_bytes = kNoteBytesPerWeight * shared_.declared.weights.size();
+    }
+    // A mirror is copied back only between steps.
+    exchange.mixes_on_request =
+        GossipsThroughSlots(spec) && (uses_slots || !shared_.declared.mirrored);
+    if (!uses_slots && !is_coded) return MakeExchange(std::move(exchange));
     if (shared_.equal_replicas()) {
       const size_t floats = shared_.declared.scratch_offset;
       GG_ASSIGN_OR_RETURN(
@@ -77,8 +94,8 @@ class ScriptStepper final : public Stepper {
     }
     if (GossipsThroughSlots(spec)) {
       exchange.make_codec = [this, seed = exchange.seed](const std::vector<Parcel>& parcels,
-                                                         CodecUse use) {
-        return MakeCodec(parcels, use, seed);
+                                                         const std::string& encoding) {
+        return MakeCodec(parcels, encoding, seed);
       };
     }
     return MakeExchange(std::move(exchange));
@@ -100,6 +117,7 @@ class ScriptStepper final : public Stepper {
     const absl::Duration computed = context_.phases->total(Phase::kForward);
     reader_.BeginStep(position);
     const absl::StatusOr<ExchangeStats> stats = RunStep();
+    shared_.mixing = nullptr;
     context_.phases->Enter(Phase::kOther);
     if (!stats.ok()) {
       if (script_.parked_in(ScriptRequest::kUpdate) && IsAbandoned(stats.status())) {
@@ -188,23 +206,25 @@ class ScriptStepper final : public Stepper {
 
   bool sends_momentum() const { return view_.exchange.payload == Payload::kWeightsAndMomentum; }
 
-  absl::StatusOr<std::shared_ptr<FragmentCodec>> MakeCodec(const std::vector<Parcel>& parcels,
-                                                           CodecUse use, uint64_t seed) {
-    if (use == CodecUse::kAllAtOnce && shared_.parts.all_pack) {
-      // Gossip of weights leaves the place of the gradients free for the momentum.
-      ParamArena& arena = *shared_.parts.arena;
-      return MakePackedCodec(*shared_.parts.device, arena, arena.gradients(), parcels, seed);
+  std::shared_ptr<fresh::Replica> FreshReplica(uint64_t seed) {
+    const ScriptParts& parts = shared_.parts;
+    if (shared_.declared.mirrored) {
+      return MakeScriptFresh(*parts.device, script_, shared_.declared, seed);
     }
+    const Flat first = shared_.declared.has_first_moments ? parts.arena->gradients() : Flat();
+    return fresh::MakeHostReplica(*parts.device, *context_.update_stream,
+                                  {parts.arena->weights(), first, parts.second_moments});
+  }
+
+  absl::StatusOr<std::shared_ptr<FragmentCodec>> MakeCodec(const std::vector<Parcel>& parcels,
+                                                           const std::string& encoding,
+                                                           uint64_t seed) {
     const ExchangeSpec& spec = view_.spec.exchange;
     const ScriptCodec::Options options = {
-        .number = codecs_.size(),
-        .seed = seed,
-        .encoding = spec.encoding,
-        .use = use,
-        .is_awaited = use != CodecUse::kRequests && spec.period <= 1};
-    GG_ASSIGN_OR_RETURN(auto codec,
+        .seed = seed, .encoding = encoding, .is_awaited = !shared_.no_wait() && spec.period <= 1};
+    GG_ASSIGN_OR_RETURN(codec_,
                         ScriptCodec::Create(*shared_.parts.device, script_, parcels, options));
-    return codecs_.emplace_back(std::move(codec));
+    return codec_;
   }
 
   // Whether the job may continue after it, so that the script must get to the end of its step.
@@ -275,12 +295,10 @@ class ScriptStepper final : public Stepper {
     shared_.Reach(step, Place::kBeforeUpdate);
     GG_RETURN_IF_ERROR(collectives_.Feed(
         step, shared_.in_lock_step() || (shared_.declared.rounds && !shared_.history.in_round)));
+    shared_.mixing = exchange.step_mixing();
+    if (shared_.mixing != nullptr) shared_.mixing->SetNotes(NotesIn(script_.request()));
     GG_RETURN_IF_ERROR(exchanging([&] { return exchange.BeginStep(number); }));
-    StepMixing* const mixing = exchange.step_mixing();
-    shared_.mixing = mixing != nullptr && mixing->IsOpen() ? mixing : nullptr;
-    if (shared_.mixing == nullptr) {
-      GG_RETURN_IF_ERROR(exchanging([&] { return exchange.BlockNeeded(0); }));
-    }
+    GG_RETURN_IF_ERROR(exchanging([&] { return exchange.BlockNeeded(0); }));
     // sgp scales the weights around their update. The script never sees that: its update is taken
     // back, and applied again at the right moment.
     const Flat weights = shared_.parts.arena->weights();
@@ -301,7 +319,10 @@ class ScriptStepper final : public Stepper {
     } else {
       GG_RETURN_IF_ERROR(AwaitEndOfStep());
     }
-    shared_.mixing = nullptr;
+    // The script has not updated its weights, so they must stay as they are.
+    if (StepMixing* const mixing = std::exchange(shared_.mixing, nullptr)) {
+      GG_RETURN_IF_ERROR(exchanging([&] { return mixing->AfterUpdate(/*mixes=*/false); }));
+    }
     GG_RETURN_IF_ERROR(MakeCurrent(*shared_.parts.device, {}, weights.first(delta_.size())));
     for (size_t i = 0; i < delta_.size(); ++i) {
       const float before = delta_[i];
@@ -332,12 +353,6 @@ class ScriptStepper final : public Stepper {
   ScriptFrame StepAnswer() {
     const bool deals = shared_.declared.steps == 0 && reader_.first_of_epoch();
     const uint64_t begin = context_.plan.BeginOf(reader_.epoch());
-    std::vector<size_t> bucket_ends;
-    if (shared_.mixing != nullptr) {
-      for (const Fragment& bucket : shared_.mixing->buckets()) {
-        bucket_ends.push_back(bucket.offset + bucket.count);
-      }
-    }
     return {"step",
             {{"step", reader_.step()},
              {"epoch", reader_.epoch()},
@@ -352,8 +367,8 @@ class ScriptStepper final : public Stepper {
              {"no_wait", shared_.no_wait()},
              {"mix_steps", view_.exchange.mix_steps},
              {"matched_workers", WorkersToMatch(view_.exchange, view_.size)},
-             {"bucket_ends", bucket_ends},
-             {"shares_momentum", shared_.parts.all_pack},
+             {"mixes", shared_.mixing != nullptr},
+             {"fresh", view_.exchange.fresh_workers > 0 && !shared_.alone()},
              {"bucket", buckets_ == nullptr ? 0 : buckets_->bucket_floats()},
              {"deal", deals}},
             deals ? reader_.ShardBytes() : ""};
@@ -453,7 +468,7 @@ class ScriptStepper final : public Stepper {
   ScriptCollectives collectives_{shared_};
   EarlyStop stop_{shared_};
   std::optional<RoundEnd> round_end_;  // if the script has rounds
-  std::vector<std::shared_ptr<ScriptCodec>> codecs_;
+  std::shared_ptr<ScriptCodec> codec_;
   BucketedAllReduce* buckets_ = nullptr;  // the exchange, if it is that
   std::vector<float> delta_;              // sgp: the script's update
   bool warned_ = false;

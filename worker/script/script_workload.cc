@@ -21,7 +21,6 @@
 #include "platform/file.h"
 #include "worker/arena/lazy_device.h"
 #include "worker/elastic/all_gather.h"
-#include "worker/exchange/messaging/packed_codec.h"
 #include "worker/samples/deal.h"
 #include "worker/script/protocol/session.h"
 #include "worker/script/replica/script_signs.h"
@@ -120,6 +119,7 @@ class ScriptWorkload final : public Workload {
         Plan(std::vector<int64_t>(static_cast<size_t>(options_.size), batch_size())));
     GG_ASSIGN_OR_RETURN(SharedArena shared, MakeSharedArena(declared_));
     arena_ = std::move(shared.arena);
+    second_moments_ = shared.second_moments;
     replica_ =
         std::make_unique<ScriptReplica>(session_, arena_->weights().data(), SpillDirectories());
     if (declared_.mirrored) GG_RETURN_IF_ERROR(FetchOnDemand());
@@ -198,16 +198,18 @@ class ScriptWorkload final : public Workload {
   }
 
   absl::StatusOr<std::unique_ptr<Stepper>> MakeStepper(const StepperContext& context) override {
-    return MakeScriptStepper({.session = &session_,
-                              .declared = &declared_,
-                              .device = options_.device,
-                              .arena = arena_.get(),
-                              .replica = replica_.get(),
-                              .all_encode = all_encode_,
-                              .exact_gradients = exact_gradients_,
-                              .forgoes_momentum = wants_momentum_ && !all_mix_momentum_,
-                              .all_pack = all_pack_},
-                             context);
+    return MakeScriptStepper(
+        {.session = &session_,
+         .declared = &declared_,
+         .device = options_.device,
+         .arena = arena_.get(),
+         .replica = replica_.get(),
+         .all_encode = all_encode_,
+         .exact_gradients = exact_gradients_,
+         .forgoes_momentum =
+             exchange_.payload == Payload::kWeightsAndMomentum && !all_mix_momentum_,
+         .second_moments = second_moments_},
+        context);
   }
 
   absl::Status CompareMembers(const Standing& all, const ExchangeSpec& exchange,
@@ -226,13 +228,9 @@ class ScriptWorkload final : public Workload {
     const bool is_coded = CodedBits(exchange.encoding) > 0;
     if (is_coded) traits.push_back(StableHash(absl::StrJoin(declared_.exact_gradients, " ")));
     wants_momentum_ = PlanOf(exchange).payload == Payload::kWeightsAndMomentum;
-    if (wants_momentum_) {
-      traits.push_back(MayPack(exchange) && !declared_.mirrored ? 1 : 0);
-      traits.push_back(declared_.momentum);
-    }
+    if (wants_momentum_) traits.push_back(declared_.momentum);
     GG_RETURN_IF_ERROR(keep_common(traits));
     all_mix_momentum_ = wants_momentum_ && traits.back() != 0;
-    all_pack_ = all_mix_momentum_ && traits[traits.size() - 2] != 0;
     // Hooks that only some members have are a logger's.
     exact_gradients_ = is_coded && traits.back() != 0 ? declared_.exact_gradients : std::set<int>();
     const bool keep_signs = signs && traits[0] != 0 && traits[2] != 0;
@@ -420,11 +418,12 @@ class ScriptWorkload final : public Workload {
   std::unique_ptr<Stream> stream_;
   std::unique_ptr<ParamArena> arena_;
   std::unique_ptr<ParamArena> last_arena_;  // of the training before, which links may still read
+  Flat second_moments_;                     // in the memory of arena_
   uint32_t training_ = 0;
   std::unique_ptr<ScriptReplica> replica_;
   // Of the members, at the last rendezvous.
   bool all_encode_ = false, all_equal_ = false, all_keep_signs_ = false;
-  bool wants_momentum_ = false, all_mix_momentum_ = false, all_pack_ = false;
+  bool wants_momentum_ = false, all_mix_momentum_ = false;
   std::set<int> exact_gradients_;
 };
 

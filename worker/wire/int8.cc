@@ -72,37 +72,6 @@ GG_INLINE float ScaleOf(uint8_t exponent) {
                                                      : static_cast<uint32_t>(exponent) << 23);
 }
 
-GG_INLINE int32_t DotOfBlocks(const uint8_t* first, const uint8_t* second, size_t count) {
-  int32_t sum = 0;
-  for (size_t i = 0; i < count; ++i) {
-    sum += int16_t{static_cast<int8_t>(first[i])} * int16_t{static_cast<int8_t>(second[i])};
-  }
-  return sum;
-}
-
-GG_INLINE void AddDifferenceOfBlocks(float their_scale, const uint8_t* __restrict theirs,
-                                     float our_scale, const uint8_t* __restrict ours, size_t count,
-                                     float* __restrict values) {
-  for (size_t i = 0; i < count; ++i) {
-    values[i] += static_cast<float>(static_cast<int8_t>(theirs[i])) * their_scale -
-                 static_cast<float>(static_cast<int8_t>(ours[i])) * our_scale;
-  }
-}
-
-// The sum of the products of two messages' values.
-GG_INLINE double Dot(const uint8_t* first, const uint8_t* second, size_t count) {
-  const size_t blocks = (count + kInt8Block - 1) / kInt8Block;
-  double sum = 0;
-  for (size_t b = 0; b < blocks; ++b) {
-    const size_t at = blocks + b * kInt8Block;
-    const size_t rest = count - b * kInt8Block;
-    const int32_t dot = rest >= kInt8Block ? DotOfBlocks(first + at, second + at, kInt8Block)
-                                           : DotOfBlocks(first + at, second + at, rest);
-    sum += double{ScaleOf(first[b])} * double{ScaleOf(second[b])} * dot;
-  }
-  return sum;
-}
-
 GG_INLINE void DecodeBlock(uint8_t exponent, const uint8_t* numbers, size_t count, float* values) {
   const float scale = ScaleOf(exponent);
   for (size_t i = 0; i < count; ++i) {
@@ -132,37 +101,6 @@ GG_VECTOR_CLONES void DecodeInt8(const uint8_t* wire, size_t count, float* value
     DecodeBlock(wire[b], numbers + at, kInt8Block, values + at);
   }
   if (at < count) DecodeBlock(wire[whole], numbers + at, count - at, values + at);
-}
-
-GG_VECTOR_CLONES void AddInt8Difference(const uint8_t* theirs, const uint8_t* ours, size_t count,
-                                        float share, float* values) {
-  const size_t blocks = (count + kInt8Block - 1) / kInt8Block;
-  for (size_t b = 0; b < blocks; ++b) {
-    const size_t at = b * kInt8Block;
-    const float their_scale = share * ScaleOf(theirs[b]);
-    const float our_scale = share * ScaleOf(ours[b]);
-    const uint8_t* const their_block = theirs + blocks + at;
-    const uint8_t* const our_block = ours + blocks + at;
-    // A constant count lets the compiler unroll the loop.
-    if (count - at >= kInt8Block) {
-      AddDifferenceOfBlocks(their_scale, their_block, our_scale, our_block, kInt8Block,
-                            values + at);
-    } else {
-      AddDifferenceOfBlocks(their_scale, their_block, our_scale, our_block, count - at,
-                            values + at);
-    }
-  }
-}
-
-GG_VECTOR_CLONES double SquaredNormOfInt8(const uint8_t* wire, size_t count) {
-  return Dot(wire, wire, count);
-}
-
-GG_VECTOR_CLONES double SquaredDistanceOfInt8(const uint8_t* first, const uint8_t* second,
-                                              size_t count) {
-  const double squared =
-      Dot(first, first, count) + Dot(second, second, count) - 2 * Dot(first, second, count);
-  return std::max(0.0, squared);
 }
 
 }  // namespace gg::wire

@@ -34,12 +34,6 @@ void EncodeFp16(const float* values, size_t count, uint8_t* wire);
 void DecodeFp16(const uint8_t* wire, size_t count, float* values);
 void EncodeInt8(const float* values, size_t count, Dither dither, uint8_t* wire);
 void DecodeInt8(const uint8_t* wire, size_t count, float* values);
-// These three read messages of `count` values in int8 without decoding them into memory.
-// values += share (theirs - ours), where `share` is a power of two, so that the product is exact.
-void AddInt8Difference(const uint8_t* theirs, const uint8_t* ours, size_t count, float share,
-                       float* values);
-double SquaredNormOfInt8(const uint8_t* wire, size_t count);
-double SquaredDistanceOfInt8(const uint8_t* first, const uint8_t* second, size_t count);
 
 // `kept` of the values.
 void EncodeTopk(ConstFlat values, size_t kept, uint8_t* wire);

@@ -18,9 +18,9 @@ struct FreshBytes {
 // Returns an estimate for an optimizer with two moments that trains from scratch. In int8, small
 // updates beside large weights, as in fine-tuning, add a byte to the state.
 inline FreshBytes FreshBytesOf(absl::string_view encoding) {
-  if (encoding == "int8") return {.state = 16.5 / 8, .update = 4.25 / 8};
+  if (encoding == "int8") return {.state = 17.2 / 8, .update = 4.25 / 8};
   const double value = encoding == "bf16" || encoding == "fp16" ? 2 : 4;
-  return {.state = 3 * value, .update = value};
+  return {.state = 3 * value, .update = value == 2 ? 4.25 / 8 : value};
 }
 
 }  // namespace gg

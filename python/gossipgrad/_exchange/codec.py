@@ -2,39 +2,33 @@
 """Encodes fragments of the weights and their momentum, and adds the messages of others, on their device.
 
 Nothing here waits for the device, unless FSDP offloads the weights. docs/formats/script-protocol.md#slots has the
-format. The unit of work is a chunk: as many blocks of one type as the scratch holds, of any number of tensors. Under
-FSDP a process works on the blocks of its own shards.
+format. These are the messages of gossip without fresh partners.
 """
 
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import accumulate
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import torch
-import torch.distributed as dist
 from torch import Tensor
 
 from .._base import staging
-from .._base.dtensor import first_value, is_sharded, local, shard_size
 from .._base.seeds import derive
 from .._optim.momentum import Momentum
 from .._replica.mirror import Followers, needs_twin
 from .._replica.replica import Replica
-from .flat_weights import NOISE, Entry, FlatWeights, Rounding
+from .chunks import BLOCK, REPLICATED, SPLIT, Chunk, Rows, Shards, Span, blocks_of, cut, get_rows, in_a_row, put_rows
+from .flat_weights import NOISE, Rounding
 
 _FORMAT = "sections"  # differs between releases that lay a message out differently
 _HEADER = 64  # bytes
-_BLOCK = 64  # values; in int8 they share an exponent
 _MAX_VECTOR = 1 << 16
 _EXACT_SHARE = 0.02
-_MAX_STAGED_BYTES = 1 << 24  # A model is offloaded because its GPU has little room.
 _INSPECT_EVERY = 8  # mixes of a fragment
 _TYPES = {"bf16": torch.bfloat16, "fp16": torch.float16, "int8": torch.int8}
-# The holders of a block's values: every process has all; this process alone has them; the shards of several meet in it.
-_REPLICATED, _OWN, _SPLIT = range(3)
 
 
 def fits_bus(weights: Collection[Tensor]) -> bool:
@@ -58,12 +52,11 @@ def describe_momentum(replica: Replica, momentum: Momentum) -> tuple[str, str]:
     One of the two is empty. All processes of a group must call it.
     """
     weights = replica.model.weights
-    text = " ".join([_FORMAT, *(f"{weight.dtype}:{name in momentum.names:d}" for name, weight in weights.items())])
-    if len(set(replica.model.group.gather(text))) > 1:
-        return "", "the processes of a worker keep the momentum of different parameters"
     if not fits_bus(weights.values()):
         return "", "the parameters are not dense, or not all on the CPU or on one CUDA device"
-    return ("", momentum.obstacle) if momentum.obstacle else (text, "")
+    if len(set(replica.model.group.gather(momentum.describe()))) > 1:  # as under ZeRO
+        momentum.forgo()
+    return " ".join([_FORMAT, momentum.describe(), *(str(weight.dtype) for weight in weights.values())]), ""
 
 
 def _momentum_types(weights: Mapping[str, Tensor], names: Collection[str], encoding: str) -> dict[str, torch.dtype]:
@@ -85,10 +78,6 @@ def _wire_types(weights: Mapping[str, Tensor], encoding: str) -> dict[str, torch
     return types
 
 
-def _blocks(values: int) -> int:
-    return -(-values // _BLOCK)
-
-
 class _Section(NamedTuple):
     """All blocks of one type in a message, either of the weights or of their momentum."""
 
@@ -99,129 +88,45 @@ class _Section(NamedTuple):
 
     @property
     def exponents_at(self) -> int:
-        return self.at + self.blocks * _BLOCK * self.dtype.itemsize
+        return self.at + self.blocks * BLOCK * self.dtype.itemsize
 
     @property
     def end(self) -> int:
-        return self.exponents_at + (_blocks(self.blocks) * _BLOCK if self.dtype == torch.int8 else 0)
+        return self.exponents_at + (blocks_of(self.blocks) * BLOCK if self.dtype == torch.int8 else 0)
 
     def values(self, message: Tensor) -> Tensor:
-        return message[self.at : self.exponents_at].view(self.dtype).view(-1, _BLOCK)
+        return message[self.at : self.exponents_at].view(self.dtype).view(-1, BLOCK)
 
     def exponents(self, message: Tensor) -> Tensor:
         return message[self.exponents_at : self.exponents_at + self.blocks]
 
 
-class _Span(NamedTuple):
-    """The values of a weight in a fragment. Block b of the weight is block `base` + b of its section."""
-
-    name: str
-    first: int
-    last: int
-    base: int
-
-    def runs(self, weight: Any) -> Iterator[tuple[int, range]]:
-        """The weight's blocks that this process works on, by their holders. All processes work on a split block."""
-        if not is_sharded(weight):
-            yield _REPLICATED, range(self.first // _BLOCK, _blocks(self.last))
-            return
-        split = {cut // _BLOCK for cut in range(0, self.last, shard_size(weight)) if cut > self.first and cut % _BLOCK}
-        yield from ((_SPLIT, range(block, block + 1)) for block in sorted(split))
-        start = first_value(weight)
-        first, last = max(self.first, start), min(self.last, start + local(weight).numel())
-        if first < last:
-            begin, end = first // _BLOCK, _blocks(last)
-            yield _OWN, range(begin + (begin in split), end - (end - 1 in split))
-
-
-_Run = tuple[_Span, range]
-
-
-def _pack(runs: list[_Run], capacity: int) -> Iterator[list[_Run]]:
-    """Cuts the runs into lists of up to `capacity` blocks."""
-    packed, room = [], capacity
-    for span, blocks in runs:
-        rest = blocks
-        while rest:
-            packed.append((span, rest[:room]))
-            rest, room = rest[room:], max(0, room - len(rest))
-            if not room:
-                yield packed
-                packed, room = [], capacity
-    if packed:
-        yield packed
-
-
 class _Chunk:
-    """Blocks of one section, which lie side by side in the scratch."""
+    """A chunk of one section, which holds either weights or their momentum."""
 
-    def __init__(
-        self,
-        replica: Replica,
-        momentum: Momentum | None,
-        section: _Section,
-        holders: int,
-        runs: list[_Run],
-        rounding: Rounding,
-    ) -> None:
-        self.section, self.holders, self._device = section, holders, rounding.scratch.device
-        entries, jumps, count, previous = [], {}, 0, 0
-        for span, blocks in runs:
-            start = blocks.start * _BLOCK
-            first, last = max(span.first, start), min(span.last, blocks.stop * _BLOCK)
-            entries.append(Entry(span.name, first, last - first, count * _BLOCK + first - start))
-            if (jump := span.base + blocks.start - previous) != 1 or not count:
-                jumps[count] = jump
-            count, previous = count + len(blocks), span.base + blocks[-1]
-        self.size, self.position = count * _BLOCK, jumps[0] * _BLOCK  # in values; the latter in the section
-        self._jumps = torch.tensor([*zip(*jumps.items())], device=self._device) if len(jumps) > 1 else None
+    def __init__(self, chunk: Chunk, section: _Section, momentum: Momentum | None) -> None:
+        self.section, self._chunk = section, chunk
+        self.holders, self.size, self.position, self.rows = chunk.holders, chunk.size, chunk.position, chunk.rows
         self._momentum = momentum if section.is_momentum else None
-        self.weights = FlatWeights(replica.model.weights, entries, rounding)
-        self._names = [entry.name for entry in self.weights.held]
-        self._has_gaps = sum(entry.length for entry in self.weights.held) < self.size
-        self._foreign = None  # the values of split blocks that this process does not hold
-        if holders == _SPLIT:
-            foreign = torch.ones(self.size, dtype=torch.bool, device="cpu")
-            for entry in self.weights.held:
-                foreign[entry.offset : entry.offset + entry.length] = False
-            self._foreign = foreign.to(self._device)
-
-    def rows(self) -> slice | Tensor:
-        """The blocks' numbers in their section. Stored for all chunks, they would grow with the model."""
-        if self._jumps is None:
-            return slice(self.position // _BLOCK, (self.position + self.size) // _BLOCK)
-        steps = torch.ones(self.size // _BLOCK, dtype=torch.int64, device=self._device)
-        return steps.index_copy_(0, self._jumps[0], self._jumps[1]).cumsum_(0)
 
     def read(self, out: Tensor, masters: Mapping[str, Tensor]) -> Tensor:
-        if self._momentum:  # A weight may have none yet.
-            self.weights.read_state(out.zero_(), self._momentum.tensors(self._names))
-        else:
-            self.weights.read(out.zero_() if self._has_gaps else out, masters)
-        return out
+        if self._momentum:
+            return self._chunk.read_state(out, self._momentum.tensors("first", self._chunk.names))
+        return self._chunk.read_weights(out, masters)
 
     def add(self, change: Tensor, followers: Followers, shift: int, factor: float = 1) -> None:
+        weights = self._chunk.weights
         if not self._momentum:
-            self.weights.add(change, followers, shift + self.position, factor)
-        elif self._momentum.may_change:
-            self.weights.add_to_state(change, self._momentum.tensors(self._names), shift + self.position, factor)
+            weights.add(change, followers, shift + self.position, factor)
+        elif self._momentum.is_corrected:
+            state = self._momentum.tensors("first", self._chunk.names)
+            weights.add_to_state(change, state, shift + self.position, factor)
 
-    def decode(self, message: Tensor, rows: slice | Tensor, out: Tensor) -> Tensor:
-        blocks = out.view(-1, _BLOCK).copy_(_get(self.section.values(message), rows))
+    def decode(self, message: Tensor, rows: Rows, out: Tensor) -> Tensor:
+        blocks = out.view(-1, BLOCK).copy_(get_rows(self.section.values(message), rows))
         if self.section.dtype == torch.int8:
-            blocks.mul_(_scales(_get(self.section.exponents(message), rows)))
-        return out if self._foreign is None else out.masked_fill_(self._foreign, 0)
-
-
-def _get(table: Tensor, rows: slice | Tensor) -> Tensor:
-    return table[rows] if isinstance(rows, slice) else table.index_select(0, rows)
-
-
-def _put(table: Tensor, rows: slice | Tensor, values: Tensor) -> None:
-    if isinstance(rows, slice):
-        table[rows].copy_(values)
-    else:
-        table.index_copy_(0, rows, values.to(table.dtype))
+            blocks.mul_(_scales(get_rows(self.section.exponents(message), rows)))
+        return out if self._chunk.foreign is None else out.masked_fill_(self._chunk.foreign, 0)
 
 
 def _scales(exponents: Tensor) -> Tensor:
@@ -236,22 +141,21 @@ def _keep_zeros(change: Tensor, present: Tensor, sent: Tensor) -> None:
 
 def _lay_out(
     replica: Replica, types: Mapping[bool, Mapping[str, torch.dtype]], begin: int, end: int
-) -> dict[_Section, list[_Span]]:
+) -> dict[_Section, list[Span]]:
     """`types` has those of the weights under False, and of the momentum under True, as far as the message holds them.
 
     The result depends on neither the device nor the group.
     """
-    spans: dict[tuple[torch.dtype, bool], list[_Span]] = {}
+    parts: dict[tuple[torch.dtype, bool], list[tuple[str, int, int]]] = {}
     for is_momentum, by_name in types.items():
-        for name, first, last in replica.spans(begin, end):
-            if name in by_name:
-                before = spans.setdefault((by_name[name], is_momentum), [])
-                taken = before[-1].base + _blocks(before[-1].last) if before else 0
-                before.append(_Span(name, first, last, taken - first // _BLOCK))
+        for part in replica.spans(begin, end):
+            if part[0] in by_name:
+                parts.setdefault((by_name[part[0]], is_momentum), []).append(part)
     sections, at = {}, _HEADER
-    for (dtype, is_momentum), members in spans.items():
-        section = _Section(dtype, at, members[-1].base + _blocks(members[-1].last), is_momentum)
-        sections[section], at = members, section.end
+    for (dtype, is_momentum), members in parts.items():
+        spans = in_a_row(members)
+        section = _Section(dtype, at, spans[-1].end, is_momentum)
+        sections[section], at = spans, section.end
     return sections
 
 
@@ -274,24 +178,28 @@ class Codec:
         contents: Sequence[str] = (),
         momentum: Momentum | None = None,
     ) -> None:
-        """`contents` has "weights", "momentum" or "both" for each fragment. Without it, all hold weights."""
+        """`contents` has "weights" or "both" for each fragment. Without it, all hold weights."""
         self._replica, self._seed, weights = replica, seed, replica.model.weights
         first = next(iter(weights.values()))
-        sharded: Any = next(filter(is_sharded, weights.values()), None)
-        self._group = None if sharded is None else sharded.device_mesh.get_group()
-        self._group_device_type = first.device.type if sharded is None else sharded.device_mesh.device_type
-        self._momentum = momentum
+        self._shards = Shards(weights.values())
         of_weights = {False: _wire_types(weights, encoding)}
-        of_momentum = {True: _momentum_types(weights, momentum.names if momentum else (), encoding)}
-        types = {"weights": of_weights, "momentum": of_momentum, "both": {**of_weights, **of_momentum}}
+        of_momentum = {True: _momentum_types(weights, momentum.late_names if momentum else (), encoding)}
+        types = {"weights": of_weights, "both": {**of_weights, **of_momentum}}
         contents = contents or ["weights"] * len(fragments)
         layouts = [_lay_out(replica, types[content], *fragment) for fragment, content in zip(fragments, contents)]
         self.sizes = [max((section.end for section in layout), default=_HEADER) for layout in layouts]
-        size = min(staging.piece_size(first), _BLOCK * max(section.blocks for each in layouts for section in each))
+        size = min(staging.piece_size(first), BLOCK * max(section.blocks for each in layouts for section in each))
         self._rounding = Rounding(size, first.device, derive(seed))
         self._scratch = torch.empty(2, size, dtype=torch.float32, device=first.device).unbind()
         self._dither = self._rounding.noise.float().div_(1 << 16)  # so few bits that 127 plus any stays below 128
-        self._chunks = [list(self._cut(layout, size // _BLOCK)) for layout in layouts]
+        self._chunks = [
+            [
+                _Chunk(chunk, at, momentum)
+                for at, spans in layout.items()
+                for chunk in cut(weights, spans, self._rounding)
+            ]
+            for layout in layouts
+        ]
         self._random = random.Random(derive(seed, rank))
         self._mixes = [0] * len(fragments)
         self._distances: dict[int, Tensor] = {}  # this process's share of the square, in a fragment's inspected mix
@@ -343,16 +251,6 @@ class Codec:
             chunk.decode(theirs, rows, a).sub_(chunk.read(b, followers[0]))
             chunk.add(a, followers, shift)
 
-    def _cut(self, layout: dict[_Section, list[_Span]], capacity: int) -> Iterator[_Chunk]:
-        for section, spans in layout.items():
-            runs: dict[int, list[_Run]] = {_REPLICATED: [], _OWN: [], _SPLIT: []}
-            for span in spans:
-                for holders, blocks in span.runs(self._replica.model.weights[span.name]):
-                    runs[holders].append((span, blocks))
-            for holders, each in runs.items():
-                for packed in _pack(each, capacity):
-                    yield _Chunk(self._replica, self._momentum, section, holders, packed, self._rounding)
-
     def _draw(self) -> int:
         return self._random.randrange(NOISE)
 
@@ -360,14 +258,14 @@ class Codec:
         self._mixes[fragment] += 1
         return self._mixes[fragment] % _INSPECT_EVERY == 2  # in the first, the replicas of a new run are equal
 
-    def _walk(self, fragment: int) -> Iterator[tuple[_Chunk, slice | Tensor, Tensor, Tensor]]:
+    def _walk(self, fragment: int) -> Iterator[tuple[_Chunk, Rows, Tensor, Tensor]]:
         """Each chunk with its rows and two scratch vectors. Adding to the weights overwrites the second."""
         for chunk in self._chunks[fragment]:
             yield chunk, chunk.rows(), self._scratch[0][: chunk.size], self._rounding.scratch[: chunk.size]
 
     def _norm(self, chunk: _Chunk, values: Tensor) -> list[Tensor]:
         """Nothing where another process counts the same values. Momentum counts only if it is not finite."""
-        is_counted = self._group is None or chunk.holders != _REPLICATED or self._group.rank() == 0
+        is_counted = self._shards.group is None or chunk.holders != REPLICATED or self._shards.group.rank() == 0
         if not is_counted:
             return []
         norm = torch.linalg.vector_norm(values).float()
@@ -376,50 +274,36 @@ class Codec:
     def _square(self, norms: list[Tensor]) -> Tensor:
         return torch.stack(norms).square_().sum() if norms else self._dither.new_zeros(())
 
-    def _write(self, chunk: _Chunk, rows: slice | Tensor, a: Tensor, b: Tensor, shift: int, message: Tensor) -> None:
+    def _write(self, chunk: _Chunk, rows: Rows, a: Tensor, b: Tensor, shift: int, message: Tensor) -> None:
         """Encodes `a`, and overwrites `b`."""
-        section, values, spare = chunk.section, a.view(-1, _BLOCK), b.view(-1, _BLOCK)
+        section, values, spare = chunk.section, a.view(-1, BLOCK), b.view(-1, BLOCK)
         if section.dtype == torch.int8:
             exponents = torch.abs(values, out=spare).view(torch.int32).amax(1)  # faster than among floats, and the same
             exponents.view(torch.float32).div_(126.99)
             exponents.bitwise_right_shift_(23).add_(1)
-            if chunk.holders == _SPLIT:
-                self._reduce(dist.all_reduce, exponents, dist.ReduceOp.MAX)
-            _put(section.exponents(message), rows, exponents)
+            if chunk.holders == SPLIT:
+                self._shards.max_(exponents)
+            put_rows(section.exponents(message), rows, exponents)
             # A value's dither follows from its place in the message, wherever it is in the scratch.
             if isinstance(rows, slice):
-                dither = self._dither.narrow(0, (shift + chunk.position) % NOISE, chunk.size).view(-1, _BLOCK)
+                dither = self._dither.narrow(0, (shift + chunk.position) % NOISE, chunk.size).view(-1, BLOCK)
             else:
-                period = self._dither.narrow(0, shift % NOISE, NOISE).view(-1, _BLOCK)
+                period = self._dither.narrow(0, shift % NOISE, NOISE).view(-1, BLOCK)
                 dither = torch.index_select(period, 0, rows % len(period), out=spare)
             values = torch.addcdiv(dither, values, _scales(exponents), out=spare).floor_()
         elif section.dtype == torch.float16:
             limit = torch.finfo(torch.float16).max
             values = torch.clamp(values, -limit, limit, out=spare)
-        _put(section.values(message), rows, values)
-
-    def _reduce(self, collective: Callable[..., object], vector: Tensor, *arguments: object) -> None:
-        """Reduces in place over the group. NCCL cannot reach offloaded shards, so their vectors visit the GPU."""
-        if vector.device.type == self._group_device_type:
-            collective(vector, *arguments, group=self._group)
-            return
-        for piece in torch.split(vector, _MAX_STAGED_BYTES // vector.itemsize):
-            staged = piece.to(self._group_device_type)
-            collective(staged, *arguments, group=self._group)
-            piece.copy_(staged)
+        put_rows(section.values(message), rows, values)
 
     def _clear(self, fragment: int, message: Tensor) -> None:
-        if self._group is not None:
+        if self._shards.group is not None:
             message[: self.sizes[fragment]].zero_()
 
     def _complete(self, fragment: int, message: Tensor, square: Tensor, distance: Tensor | None) -> None:
         """Writes the header. Process 0 has the message only after all others have written their parts."""
         sums = torch.stack([square] if distance is None else [square, distance])
-        if self._group is not None:
-            self._reduce(dist.all_reduce, sums)
-            # Each process has zeros for the bytes of others, or the same bytes. Were each to download its own shards
-            # to the slot, that would take one copy for each tensor.
-            leader = min(dist.get_process_group_ranks(self._group))
-            self._reduce(dist.reduce, message[_HEADER : self.sizes[fragment]], leader, dist.ReduceOp.MAX)
+        self._shards.sum_(sums)
+        self._shards.merge_(message[_HEADER : self.sizes[fragment]])
         sums[0].sqrt_()
         message[:_HEADER].view(torch.float32).fill_(-1)[: len(sums)].copy_(sums)

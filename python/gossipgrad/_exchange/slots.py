@@ -44,22 +44,16 @@ class _Lane:
 
 
 class Slots:
-    """Has a lane for each fragment if their messages are under way at once, and else one for all."""
-
     def __init__(self, codec: Codec, bus: Bus, descriptor: int, attach: Message, leads: bool) -> None:
         """Borrows the `descriptor` of the socket for notices. Only the process that `leads` a group fills slots."""
         self._codec, self._bus, self._leads, self._awaited = codec, bus, leads, attach["awaited"] and leads
         self._notices = socket.socket(fileno=os.dup(descriptor))
         self._notices.settimeout(None)
         self._slots: dict[int, torch.Tensor] = {}
-        self._at_once = attach.get("at_once", False)
-        self._lanes: list[_Lane] = []
-        for size in codec.sizes if self._at_once else [max(codec.sizes)]:
-            room = size if bus.is_cuda or not leads else 0
-            own, theirs = (torch.zeros(room, dtype=torch.uint8, device=bus.device) for _ in range(2))
-            self._lanes.append(_Lane(own, theirs, *[bus.mark()] * 3))
-        self._changed = threading.Condition()  # guards _slots, the next three, and what the lanes say of `theirs`
-        self._lane_of_slot: dict[int, _Lane] = {}
+        room = max(codec.sizes) if bus.is_cuda or not leads else 0
+        own, theirs = (torch.zeros(room, dtype=torch.uint8, device=bus.device) for _ in range(2))
+        self._lane = _Lane(own, theirs, *[bus.mark()] * 3)
+        self._changed = threading.Condition()  # guards _slots, the next two, and what the lane says of `theirs`
         self._heard = self._taken = attach["arrivals"]
         self._downloads: queue.SimpleQueue[tuple[Any, torch.Tensor] | None] = queue.SimpleQueue()
         targets = (self._report_downloads, self._upload_arrivals) if bus.is_cuda and leads else ()
@@ -76,20 +70,18 @@ class Slots:
         self._notices.close()
         self._keep_only([])
 
-    def end_step(self) -> None:
+    def await_device(self) -> None:
         """Waits while the partner's message is missing and the device is busy: the worker must not blame the link."""
         if not self._awaited:
             return
         end = self._bus.mark()
-        if self._at_once:  # Nothing can leave before the update has ended.
-            end.synchronize()
         with self._changed:
-            while self._lanes[0].encoded is not None and self._heard == self._taken and not end.query():
+            while self._lane.encoded is not None and self._heard == self._taken and not end.query():
                 self._changed.wait(_POLL_SECONDS)
 
     def serve(self, keys: Message, descriptor: int) -> None:
         action, fragment = keys["action"], keys["fragment"]
-        lane = self._lanes[fragment if self._at_once else 0]
+        lane = self._lane
         slot = self._map(keys, descriptor)[: self._codec.sizes[fragment]]
         if action in ("encode", "pull"):
             self._fill(lane, slot, keys)
@@ -117,7 +109,6 @@ class Slots:
 
     def _keep_only(self, live: list[int]) -> None:
         for number in self._slots.keys() - live:
-            self._lane_of_slot.pop(number, None)
             self._bus.unpin(self._slots.pop(number))
 
     def _fill(self, lane: _Lane, slot: torch.Tensor, keys: Message) -> None:
@@ -152,9 +143,8 @@ class Slots:
             while notice := self._notices.recv(_ARRIVAL.size):
                 arrival, number, size = _ARRIVAL.unpack(notice)
                 with self._changed:
-                    lane = self._lane_of_slot.get(number)
-                    if lane and not lane.loaded:
-                        self._upload(lane, self._slots[number][:size], arrival)
+                    if number in self._slots and not self._lane.loaded:
+                        self._upload(self._lane, self._slots[number][:size], arrival)
                     self._heard = arrival
                     self._changed.notify_all()
 
@@ -172,6 +162,5 @@ class Slots:
                 raise JobError(f"the thread that copies messages to {self._bus.device} has stopped; its error is above")
             if not arrival or lane.loaded != arrival:
                 self._upload(lane, slot, arrival or _UNANNOUNCED)
-            self._lane_of_slot[keys["slot"]] = lane
             self._taken = self._heard
         lane.uploaded.synchronize()  # the worker reuses the slot after the reply

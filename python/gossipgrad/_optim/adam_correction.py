@@ -45,10 +45,12 @@ class SecondMoment:
 
     Attributes:
     workers: the p to match.
+    is_mixed: fresh partners mix both moments.
     """
 
     def __init__(self, optimizer: torch.optim.Optimizer) -> None:
         self.workers = 1.0
+        self.is_mixed = False
         self._settings: list[tuple[dict[str, Any], dict[str, Any]]] = []  # groups, with the script's own values
         self._scaled: list[tuple[list[torch.Tensor], Any]] = []  # second moments, with their factor
         self._filled: set[torch.Tensor] = set()  # step counts that need not be read again: that may wait for a GPU
@@ -88,14 +90,21 @@ class SecondMoment:
         # A new first moment says nothing of the gradient yet, so the scale grows as that fills. A weight without
         # one counts as one step old: the others may hold a partner's momentum, and need some correction.
         scale = self.workers if len(weights) == len(stepping) else min(self.workers, 1 / beta1)
-        steps = (optimizer.state[weight]["step"] for weight in weights)
-        if counts := [count for count in steps if count not in self._filled]:
-            empty = beta1 ** float(torch.stack(counts).min())
-            scale = 1 / empty if empty * scale > 1 else scale
-            self._filled.update(counts if empty * max(_FILLED_WORKERS, self.workers) <= 1 else ())
-        batches: dict[object, list[torch.Tensor]] = {}  # CUDA fuses only tensors of one type and device.
-        for weight in weights:
-            batches.setdefault((weight.dtype, weight.device), []).append(weight)
+        fills = dict.fromkeys(weights, 1.0)  # What each first moment is divided by, to stand for the gradient.
+        young = [weight for weight in weights if optimizer.state[weight]["step"] not in self._filled]
+        counts = [optimizer.state[weight]["step"] for weight in young]
+        for weight, count, steps in zip(young, counts, torch.stack(counts).tolist() if counts else ()):
+            empty = beta1**steps
+            if self.is_mixed:  # It has little noise, so only the newest gradient's share in it bounds the scale.
+                fills[weight] = 1 - min(empty, beta1)
+                scale = min(scale, (steps + 1) ** 2)
+            elif empty * scale > 1:
+                scale = 1 / empty
+            if empty * max(_FILLED_WORKERS, self.workers) <= 1:
+                self._filled.add(count)
+        batches: dict[object, dict[torch.Tensor, float]] = {}  # CUDA fuses only tensors of one type and device.
+        for weight, fill in fills.items():
+            batches.setdefault((weight.dtype, weight.device), {})[weight] = fill
         for batch in batches.values():
             self._scale_moments(optimizer, batch, scale, beta2)
         self._settings.append((group, {key: group[key] for key in ("lr", "eps", "weight_decay")}))
@@ -104,8 +113,8 @@ class SecondMoment:
         if group.get("decoupled_weight_decay", isinstance(optimizer, torch.optim.AdamW)):
             group["weight_decay"] = group["weight_decay"] / root
 
-    def _scale_moments(self, optimizer: Any, weights: list[torch.Tensor], scale: float, beta2: float) -> None:
-        states = [optimizer.state[weight] for weight in weights]
+    def _scale_moments(self, optimizer: Any, fills: dict[torch.Tensor, float], scale: float, beta2: float) -> None:
+        states = [optimizer.state[weight] for weight in fills]
         moments = [shard(state[key]) for state in states for key in _SECOND_MOMENTS if key in state]
         factor: Any = scale
         found_inf = getattr(optimizer, "found_inf", None)
@@ -115,7 +124,8 @@ class SecondMoment:
         self._scaled.append((moments, factor))
         first = [shard(state["exp_avg"]) for state in states]
         second = [shard(state["exp_avg_sq"]) for state in states]
-        torch._foreach_addcmul_(second, first, first, (scale - 1) * (1 - beta2) / beta2)
+        share = (scale - 1) * (1 - beta2) / beta2
+        torch._foreach_addcmul_(second, first, first, [share / fill**2 for fill in fills.values()])
 
     def _restore(self, *_: object) -> None:
         while self._settings:

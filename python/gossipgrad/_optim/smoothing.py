@@ -7,6 +7,7 @@ the same expectation, the same noise, and a gradient for a rarely used parameter
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 from typing import Any
 
@@ -15,10 +16,14 @@ import torch
 from .._base.dtensor import shard
 from .._base.errors import Warn
 from .adam_correction import corrects
+from .momentum import Mixed
 
 _LINEAR = (torch.optim.SGD, torch.optim.ASGD)
 # Parameters that a schedule turns on and off are unused on all workers at once. Chance gives pauses of many lengths.
 _MIN_PAUSE_LENGTHS = 4
+# Mixing takes the noise of older gradients out of an average, so the newest one's alone must match DDP's. That calls
+# for a share of 1 / sqrt(p); this factor makes up for the noise that mixing leaves.
+_MIXED_SHARE = 0.75
 _ROWS_STEP = 8  # at which it looks for tables with few used rows
 _FEW_ROWS, _MOST_WEIGHTS = 0.05, 0.8
 
@@ -28,13 +33,18 @@ class Smoothing:
 
     Attributes:
     workers: the p to match.
-    averages: by parameter, in bfloat16. They fill within p steps, so no checkpoint has them.
+    averages: by parameter. They fill within p steps, so no checkpoint has them.
     """
 
-    def __init__(self, optimizer: torch.optim.Optimizer, warn: Warn) -> None:
+    def __init__(
+        self, optimizer: torch.optim.Optimizer, warn: Warn, averages: dict[torch.Tensor, torch.Tensor] | None = None
+    ) -> None:
+        """`averages` is the dictionary in which gossip finds them, if it may mix them."""
         self.workers, self._warn = 1.0, warn
-        self.averages: dict[torch.Tensor, torch.Tensor] = {}
+        self.averages = {} if averages is None else averages
+        self._dtype = torch.bfloat16 if averages is None else torch.float32
         self._steps, self._searches = 0, False
+        self._mixed: Mixed | None = None
         self._used_at: dict[torch.Tensor, int] = {}
         self._rare: set[torch.Tensor] = set()  # have had steps without a gradient
         self._pauses: set[int] = set()
@@ -43,6 +53,12 @@ class Smoothing:
         if not (isinstance(optimizer, (*_LINEAR, torch.optim.LBFGS)) or is_for_replicas):
             optimizer.register_step_pre_hook(self._before_step)
             optimizer.register_step_post_hook(self._after_step)
+
+    def begin_step(self, workers: float, mixed: Mixed | None) -> None:
+        """`mixed` is None if the step has no fresh partners."""
+        # A mixed momentum that nothing divides, as Muon's, holds the other workers' gradients already.
+        self.workers = 1 if mixed is Mixed.FIRST else workers
+        self._mixed = mixed
 
     def _before_step(self, optimizer: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
         # With `found_inf`, a GradScaler leaves it to the optimizer to skip gradients that are not finite.
@@ -65,7 +81,7 @@ class Smoothing:
     @torch.no_grad()
     def _smooth(self, optimizer: Any) -> None:
         self._steps += 1
-        if self._steps == _ROWS_STEP:
+        if self._steps == _ROWS_STEP and self._mixed in (None, Mixed.NOTHING):
             self._look_at_rows(optimizer)
         weights = []
         for group in (group for group in optimizer.param_groups if not group.get("capturable")):
@@ -73,6 +89,8 @@ class Smoothing:
             weights += [weight for weight in group["params"] if self._takes(weight, takes_all)]
         if weights:
             share = max(2 / (self.workers + 1), 1 / self._steps)
+            if self._mixed is Mixed.AVERAGE:
+                share = _MIXED_SHARE / math.sqrt(self.workers)
             gradients, averages = [shard(w.grad) for w in weights], [self.averages[w] for w in weights]
             torch._foreach_mul_(gradients, share)
             torch._foreach_add_(gradients, averages, alpha=1 - share)
@@ -87,7 +105,8 @@ class Smoothing:
                 self._pauses.add(pause)
                 self._rare.add(weight)
             self._used_at[weight] = self._steps
-        is_rare = len(self._pauses) >= _MIN_PAUSE_LENGTHS and weight in self._rare
+        # With fresh partners, missed_updates.py knows what this guesses.
+        is_rare = self._mixed is None and len(self._pauses) >= _MIN_PAUSE_LENGTHS and weight in self._rare
         if (
             weight.grad is None
             and is_rare
@@ -97,10 +116,12 @@ class Smoothing:
         ):
             weight.grad = torch.zeros_like(weight)
             self._lent.append(weight)
+        if weight.grad is not None and weight.grad.is_sparse and self._mixed is Mixed.AVERAGE:
+            weight.grad = weight.grad.to_dense()  # The average has the partners' rows too.
         if weight.grad is None or weight.grad.layout != torch.strided or not (always or is_rare):
             return False
         if weight not in self.averages:
-            self.averages[weight] = torch.zeros_like(shard(weight.grad), dtype=torch.bfloat16)
+            self.averages[weight] = torch.zeros_like(shard(weight.grad), dtype=self._dtype)
         return True
 
     def _after_step(self, *_: object) -> None:

@@ -10,7 +10,7 @@ VERSION = 4
 RequestOp = Literal["open", "gather", "next", "bucket", "mix", "update", "average", "finish", "log", "error"]
 AnswerOp = Literal["opened", "step", "epoch_end", "done", "gathered", "alone", "ok", "abandoned"]
 CallOp = Literal[
-    "fetch", "evict", "attach", "slot", "signs", "get_state", "set_state", "measure", "save", "load", "locate"
+    "fetch", "evict", "attach", "slot", "fresh", "signs", "get_state", "set_state", "measure", "save", "load", "locate"
 ]
 
 
@@ -48,6 +48,8 @@ class Request(Plan, total=False):
     codec: str
     momentum: str
     momentum_obstacle: str
+    first_moments: bool
+    second_moments: bool
     cuts: list[list[int]]
     has_16_bits: bool
     start: int  # these two also in the reply to `locate`
@@ -64,6 +66,7 @@ class Request(Plan, total=False):
     data_seconds: float
     has_room: bool
     leaving: bool
+    notes: str
     # relay and next of an unchanged DDP program
     deadline: float
     messages: int
@@ -83,8 +86,7 @@ class Request(Plan, total=False):
     ready: int
     needed: int
     # mix
-    what: Literal["weights", "relay", "momentum"]
-    bucket: int
+    what: Literal["moments", "weights"]
     # error, refused
     message: str
     may_retry: bool
@@ -98,6 +100,7 @@ class Hello(TypedDict, total=False):
     rank: int
     size: int
     view: int
+    algorithm: str
     seed: int
     use_seed: bool
     joins: bool
@@ -116,6 +119,20 @@ class Hello(TypedDict, total=False):
     final_broadcasts: int
 
 
+class BucketLayout(TypedDict):
+    """As worker/exchange/fresh/layout.h. A section has the offsets of its scales and codes, and its bits."""
+
+    range: list[int]
+    weights: list[int]
+    first: list[int]
+    second: list[int]
+    update: list[int]
+    widths: int
+    second_steps: int
+    moments_bytes: int
+    update_bytes: int
+
+
 class Message(Hello, total=False):
     """From the worker: an answer, or a call. They share `rank`, `size`, `view` and `seed` with `hello`."""
 
@@ -125,6 +142,7 @@ class Message(Hello, total=False):
     weights: list[int]
     buffers: list[int]
     gradients: list[int]
+    second_moments: list[int]
     scratch: int
     # step, epoch_end
     step: int
@@ -138,14 +156,16 @@ class Message(Hello, total=False):
     bucket: int
     mix_steps: float
     matched_workers: float
-    bucket_ends: list[int]
-    shares_momentum: bool
+    mixes: bool
+    fresh: bool
     # gathered
     sizes: list[int]
     # alone, stop
     reason: str
     # ok, after bucket
     done: int
+    # ok, after mix
+    notes: str
     # get_state, set_state, measure, save, load
     what: str
     check: bool
@@ -155,19 +175,16 @@ class Message(Hello, total=False):
     begin: int
     end: int
     writes: bool
-    # attach, slot
-    codec: int
     # attach
     fragments: list[list[int]]
-    contents: list[Literal["weights", "momentum", "both"]]
-    at_once: bool
+    contents: list[Literal["weights", "both"]]
     encoding: str
     awaited: bool
     arrivals: int
-    # slot, signs
-    action: Literal[
-        "encode", "take", "pull", "mix", "subtract", "replace", "attach", "step", "reset", "adopt", "digest"
-    ]
+    # slot, signs, fresh
+    action: str
+    # fresh
+    buckets: list[BucketLayout]
     # slot
     fragment: int
     slot: int

@@ -155,10 +155,11 @@ class Replica:
 
     @contextlib.contextmanager
     def mixed_in_step(self) -> Iterator[None]:
-        """Stands for publish() and adopt() around a mix during a step, whose backward pass must stay valid."""
-        self.copies.before_mixing(self._shared)
-        yield
-        self.copies.after_mixing(self._shared)
+        """Stands for publish() and adopt() around a mix during a step. A later backward pass must stay valid."""
+        with torch.inference_mode(False):
+            self.copies.before_mixing(self._shared)
+            yield
+            self.copies.after_mixing(self._shared)
         torch.clear_autocast_cache()
 
     @contextlib.contextmanager

@@ -48,10 +48,11 @@ class Checks:
         self._own: torch.Tensor | None = None  # the sample before and after a mixing
         self._mixed: torch.Tensor | None = None
         self._steps = self._probe_at = self._undone = 0
+        self.has_skipped = False  # the last step, so the script may not have set its learning rates
         self._wrapped = self.has_united = False  # each explains identical updates
 
     def end_step(self, gradient: float | None) -> None:
-        """Call when the step's weights are published. `gradient` stands for this worker's own, if it sent any."""
+        """Call between a step's update and its mix. `gradient` stands for this worker's own, if it sent any."""
         self._steps += 1
         if self._steps == 1:
             self._look_around()
@@ -69,7 +70,7 @@ class Checks:
         elif self._steps >= self._probe_at:
             self._probe(self._weights.read())
 
-    def begin_step(self) -> None:
+    def note_mix(self) -> None:
         """Call when the worker has mixed the weights."""
         if self._gradients or self._own is not None:
             self._mixed = self._weights.read()
@@ -114,7 +115,8 @@ class Checks:
     def facts(self) -> dict[str, Any]:
         """For the other workers to compare."""
         scales = sorted(scaler.get_scale() for scaler in self._scalers) if self._gradients else []
-        return {"updates": self._updates, "scales": scales, "weights": [each.read() for each in self._replicated]}
+        weights = [each.read() for each in self._replicated]
+        return {"updates": self._updates, "scales": scales, "weights": weights, "has_skipped": self.has_skipped}
 
     def compare_updates(self, first: dict[str, Any]) -> None:
         if not (self._wrapped or self.has_united) and len(set(self._updates)) > 1 and self._updates == first["updates"]:

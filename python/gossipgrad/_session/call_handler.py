@@ -10,6 +10,8 @@ import torch
 from .._base.errors import Error, JobError, UsageError
 from .._exchange.bus import Bus
 from .._exchange.codec import Codec
+from .._exchange.fresh_codec import FreshCodec
+from .._exchange.fresh_slots import FreshSlots
 from .._exchange.signs import Signs
 from .._exchange.slots import Slots
 from .._protocol.messages import Frame, Message, Request
@@ -19,15 +21,21 @@ from .._state.script_state import State
 class Calls:
     def __init__(self, state: State, rank: int) -> None:
         self._state, self._rank = state, rank
-        self.slots: dict[int, Slots] = {}  # by the number of their codec in the view
+        self.slots: Slots | None = None
+        self.fresh: FreshSlots | None = None
         self.signs: Signs | None = None
 
     def detach(self) -> None:
-        while self.slots:
-            self.slots.popitem()[1].close()
-        if self.signs:
-            self.signs.close()
-        self.signs = None
+        for part in (self.slots, self.fresh, self.signs):
+            if part:
+                part.close()
+        self.slots = self.fresh = self.signs = None
+
+    def await_device(self) -> None:
+        """Call before the worker waits for a partner, or it would blame the link for the GPU's time."""
+        for part in (self.slots, self.fresh):
+            if part:
+                part.await_device()
 
     def reply(self, call: Frame) -> tuple[Request, bytearray | None]:
         op = call.keys["op"]
@@ -63,6 +71,8 @@ class Calls:
                 return {"detached": True}
             mirror.evict()
             self.signs.serve(keys)
+        elif op == "fresh" and keys["action"] != "map":
+            return self._serve_fresh(keys)
         elif call.descriptor is None:
             raise JobError("a file did not arrive from gg-worker; the script may have too many open files")
         elif op == "save":
@@ -75,26 +85,42 @@ class Calls:
             self.detach()
             mirror.evict()
             self.signs = Signs(state.replica, keys, call.descriptor)
-        elif keys.get("codec", 0) not in self.slots:
+        elif op == "fresh":
+            if self.fresh:
+                self.fresh.map(keys["slot"], call.descriptor)
+        elif self.slots is None:
             return {"detached": True}
         else:
             mirror.evict()
-            self.slots[keys.get("codec", 0)].serve(keys, call.descriptor)
+            self.slots.serve(keys, call.descriptor)
+        return {}
+
+    def _serve_fresh(self, keys: Message) -> Request:
+        replica = self._state.replica
+        if keys["action"] == "attach":
+            self.detach()
+            codec = FreshCodec(replica, self._state.momentum, keys["buckets"], keys["seed"], self._rank)
+            bus = Bus(next(iter(replica.model.weights.values())))
+            self.fresh = FreshSlots(codec, bus, leads=replica.model.group.rank == 0)
+        elif self.fresh is None:
+            return {"detached": True}
+        else:
+            replica.mirror.evict()
+            self.fresh.serve(keys)
         return {}
 
     def _attach(self, keys: Message, descriptor: int) -> list[int]:
-        if (number := keys.get("codec", 0)) == 0:
+        if self.slots or self.signs:  # Beside a straggler, the fresh partners were attached just before.
             self.detach()
         replica = self._state.replica
         contents, momentum = keys.get("contents", ()), self._state.momentum
         codec = Codec(replica, keys["fragments"], keys["encoding"], keys["seed"], self._rank, contents, momentum)
         bus = Bus(next(iter(replica.model.weights.values())))
         try:
-            self.slots[number] = Slots(codec, bus, descriptor, keys, leads=replica.model.group.rank == 0)
+            self.slots = Slots(codec, bus, descriptor, keys, leads=replica.model.group.rank == 0)
         except torch.cuda.OutOfMemoryError:
-            size = sum(codec.sizes) if keys.get("at_once") else max(codec.sizes)
             raise UsageError(
-                f"{bus.device} has no room for two messages of {size / 1e9:.2f} GB: raise "
+                f"{bus.device} has no room for two messages of {max(codec.sizes) / 1e9:.2f} GB: raise "
                 "exchange.fragments, or set exchange.encoding to int8"
             ) from None
         return codec.sizes

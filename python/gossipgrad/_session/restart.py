@@ -66,7 +66,7 @@ def restart(link: SocketLink, replay: Replay, state: State, calls: Calls, cause:
         saved = {
             "hello": {**replay.hello, **place, "restarted": cause},
             "opened": (replay.opened.keys, replay.opened.descriptor),
-            "step": {**replay.step.keys, "rank": 0, "deal": bool(shard), "bucket_ends": []},
+            "step": {**replay.step.keys, "rank": 0, "deal": bool(shard), "mixes": False},
             "updated": replay.updated,
             "after": replay.after and {**replay.after, "rank": 0},
             "replica": replica,

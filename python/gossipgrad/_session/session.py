@@ -156,6 +156,8 @@ class Session:
             "codec": "" if worker.is_absent else codec.describe(state.replica),
             "momentum": momentum,
             "momentum_obstacle": obstacle,
+            "first_moments": bool(momentum) and "first" in state.momentum.kinds,
+            "second_moments": bool(momentum) and "second" in state.momentum.kinds,
             "cuts": [signs.cuts(weight) for weight in model.weights.values()],
             "has_16_bits": sum(t.numel() * (t.element_size() - 3) for t in model.weights.values()) < 0,
             "start": start,
@@ -212,9 +214,14 @@ class Session:
         self.state.watch()
         if gradients:
             self.updates.gradients = Gradients(replica, memory, opened.keys, self._send_gradients)
-        if mixes_momentum:
-            places = {} if replica.mirrored else views(memory, replica.model.weights, opened.keys["gradients"])
-            self.updates.mixing = Mixing(self.state, lambda keys: self.worker.request(keys, "ok"), places)
+        elif self.worker.hello.get("algorithm") == "gossip-grad":
+            momentum, calls = self.state.momentum, self.worker.calls
+            self.updates.mixing = Mixing(
+                self.state, lambda keys: self.worker.request(keys, "ok").keys, calls.await_device
+            )
+            for kind in momentum.kinds if mixes_momentum and not replica.mirrored else ():
+                offsets = opened.keys["gradients"] if kind == "first" else opened.keys["second_moments"]
+                momentum.places[kind] = views(memory, replica.model.weights, offsets)
 
     def next(self) -> Frame:
         """Ends the present step. Returns `step`, `epoch_end` or `done`."""
@@ -394,7 +401,6 @@ class Session:
     def unite(self) -> bool:
         """Inside a step, replaces the weights by the workers' mean for good. False if they cannot meet."""
         self.state.checks.has_united = True
-        self._finish_mixing()
         with torch.inference_mode(False):
             answer = self._exchange({"op": "average", "in_step": True}, "ok", "alone").keys
             self._average_iterates()
@@ -405,7 +411,6 @@ class Session:
         if self.done or self._averaging or not self.clock.plan or not self.state.begun or self.clock.between_rounds:
             yield
             return
-        self._finish_mixing()
         with self.state.replica.restored() as undo:
             answer: Message = {"op": "alone", "reason": _BEHIND}
             if self.phase is not Phase.CATCHING_UP:
@@ -420,45 +425,43 @@ class Session:
             finally:
                 self._averaging = False
 
-    def _finish_mixing(self) -> None:
-        """A mix that came after a mean would move the replicas apart again, or be undone with the mean."""
-        if self.updates.mixing:
-            self.updates.mixing.finish_weights()
-
     def _end_step(self, op: Literal["next", "finish"], *answers: AnswerOp) -> Frame:
         worker, state, clock, stepped = self.worker, self.state, self.clock, self.phase is Phase.IN_STEP
         gradients, leads_others = self.updates.gradients, worker.rank == 0 and worker.size > 1
         self._require_own_weights()
+        mixing = self.updates.mixing
+        if mixing:
+            mixing.end_step()
         if stepped:
             if op == "next" and not self._is_leaving:  # A step that ends by `break` is not skipped.
                 state.schedulers.make_up_for_skips()
-            state.end_step(mixes_weights=not (gradients or worker.is_absent))
+            state.end_step()
+            if not (worker.is_absent or (mixing and mixing.has_mixed)):
+                state.note_update(gradients.own if gradients else None)
         self._enter(Phase.BETWEEN_STEPS)
         self.updates.set_batch(None)
-        if self.updates.mixing:
-            self.updates.mixing.end_step()
         rate = number(float(self.script.optimizers[0].param_groups[0].get("lr") or 0.0))
         seconds, self.logged.data_seconds = self.logged.data_seconds, 0.0
         state.final = op == "finish" and state.edits.converted()
         if not state.final:
             state.replica.publish()
         due = state.due(stepped, worker.rank == 0) if state.begun and not worker.is_absent else []
-        if stepped and worker.size * worker.group.size > 1:
-            state.checks.end_step(gradients.own if gradients else None)
         # The final average must not change a round's mean, or blend what rank 0 has loaded with the other replicas.
         is_last = op == "finish" or clock.in_last_step
         is_final = is_last if clock.between_rounds else state.final or (op == "finish" and state.edits.since_mark())
         final = state.edits.backup() if is_final and leads_others else None
         if stepped and is_last and leads_others:
             state.edits.note_zeros()
-        for slots in worker.calls.slots.values() if stepped else ():
-            slots.end_step()
+        if stepped:
+            worker.calls.await_device()
         if stepped and worker.calls.signs:
             worker.calls.signs.end_step()
         logged = self._take_logged(late=stepped and not is_last)
         keys: Request = {"op": op, "logged": logged, "due": due, "learning_rate": rate, "data_seconds": seconds}
         if stepped and worker.size > 1 and next(self._steps) % _ROOM_STEPS == 0:
             keys.update(signs.room(state.replica))
+        if mixing and (notes := mixing.notes()):
+            keys["notes"] = notes
         if self._is_leaving:
             keys["leaving"] = True
         answer = worker.request(keys, *answers, blob=self._gathers.settled())
@@ -478,6 +481,8 @@ class Session:
         if rank == 0 and self.worker.rank != 0 and self.clock.plan and not self.done:
             self.state.tracked.take_over()
         self.worker.rank, self.worker.size = rank, size
+        if self.clock.plan:
+            self.state.has_peers = size * self.worker.group.size > 1
 
     def _end_training(self) -> None:
         if not self.state.final:
@@ -511,7 +516,7 @@ class Session:
         mixes_in_step = self.updates.mixing is not None and self.updates.mixing.begin_step(keys)
         if worker.size > 1:
             if not mixes_in_step:
-                state.checks.begin_step()
+                state.checks.note_mix()
             comparable = clock.ended_epoch is not None and not clock.disturbed
             state.tracked.begin_step(keys["epoch"], comparable, has_epochs=clock.per_epoch > 0)
         clock.ended_epoch, state.drifting = None, []

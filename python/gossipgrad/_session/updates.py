@@ -12,7 +12,7 @@ from .._base.errors import UsageError, Warn
 from .._exchange.gradients import Gradients
 from .._optim.adam_correction import SecondMoment, workers_to_match
 from .._optim.later import innermost
-from .._optim.momentum import Momentum
+from .._optim.momentum import Mixed, Momentum
 from .._optim.smoothing import Smoothing
 from .._protocol.messages import Message
 from .._replica.model import Model
@@ -23,7 +23,7 @@ from .step_noise import StepNoise
 class Updates:
     """Attributes:
     gradients: if the algorithm exchanges those.
-    mixing: if the job could mix the momentum.
+    mixing: if the job gossips weights.
     accumulates: a step may have more batches than the script has asked for.
     in_spare: the present batch belongs to no step.
     drops: its update would part equal replicas.
@@ -34,8 +34,8 @@ class Updates:
         self.mixing: Mixing | None = None
         self.noise = StepNoise(())
         self.accumulates = self.in_spare = self.drops = self._is_early = self._is_over = False
-        self._corrections = weakref.WeakSet[Any]()  # their optimizers hold them
-        self._with_mixed_momentum = weakref.WeakSet[SecondMoment]()  # some of those
+        # Their optimizers hold them. Each has what fresh partners mix of its optimizer.
+        self._corrections = weakref.WeakKeyDictionary[Any, Mixed]()
 
     def open(self, model: Model, momentum: Momentum, mixes_weights: bool, warn: Warn) -> None:
         self._unwatched, self._corrects = list(model.optimizers), mixes_weights and model.overrides.adam_correction
@@ -48,16 +48,17 @@ class Updates:
 
     def correct(self, optimizer: torch.optim.Optimizer) -> None:
         """Also without the correction, since a checkpoint of an earlier release may hold scaled moments."""
-        for inner in innermost(optimizer):
+        inners = innermost(optimizer)
+        if self.mixing and optimizer not in inners:  # ZeRO's step() ends with a broadcast of the weights.
+            self.mixing.watch(optimizer)
+        for inner in inners:
             self.noise.add_optimizer(inner)
             if self.mixing:
                 self._momentum.adopt(inner)
-                inner.register_step_pre_hook(self.mixing.before_optimizer)
-            smoothing = Smoothing(inner, self._warn)
-            second_moment = SecondMoment(inner)
-            self._corrections.update([smoothing, second_moment])
-            if self.mixing and self._momentum.is_mixed_for(inner):
-                self._with_mixed_momentum.add(second_moment)
+                self.mixing.watch(inner)
+            mixed = self._momentum.mixed_for(inner)
+            smoothing = Smoothing(inner, self._warn, self._momentum.averages if mixed is Mixed.AVERAGE else None)
+            self._corrections.update({smoothing: mixed, SecondMoment(inner): mixed})
 
     def watch(self) -> None:
         compiler: Any = torch.compiler
@@ -65,10 +66,17 @@ class Updates:
             self._unwatched.pop().register_step_pre_hook(compiler.disable(self._before_optimizer))
 
     def begin_step(self, keys: Message) -> None:
-        for correction in self._corrections if self._corrects else ():
-            correction.workers = workers_to_match(keys["size"], keys.get("mix_steps", 0))
-        for correction in self._with_mixed_momentum if self._corrects else ():
-            correction.workers = keys.get("matched_workers", correction.workers)
+        unmixed = workers_to_match(keys["size"], keys.get("mix_steps", 0))
+        is_fresh = keys.get("fresh", False)
+        matched = keys.get("matched_workers", unmixed)
+        for correction, mixed in self._corrections.items() if self._corrects else ():
+            if isinstance(correction, SecondMoment):
+                correction.workers = unmixed if mixed is Mixed.NOTHING else matched
+                correction.is_mixed = is_fresh and mixed is Mixed.BOTH
+            elif is_fresh:
+                correction.begin_step(matched if mixed is Mixed.AVERAGE else unmixed, mixed)
+            else:
+                correction.begin_step(unmixed, None)
         self._momentum.begin_step()
         if self.gradients:
             self.gradients.begin_step(keys.get("bucket", 0), alone=keys["size"] == 1)

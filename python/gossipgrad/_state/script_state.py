@@ -52,6 +52,7 @@ class State:
     epoch: of the script's present loop over the loader, or its next one.
     order_seed: of the sample order.
     inherited: the job had trained before this process got its state.
+    has_peers: the job has other processes.
     """
 
     # Set by watch().
@@ -74,7 +75,7 @@ class State:
         self.schedulers = Schedulers(model.optimizers, script.tracked, script.paces, clock.planned)
         self.epoch = self.order_seed = 0
         self.readers = 1  # the lanes of a stream
-        self.begun = self.inherited = self.final = False
+        self.begun = self.inherited = self.final = self.has_peers = False
         self._after_epoch: int | None = None  # the one that has ended since the last step
         self._steps, self._verified, self._was_writer = 0, False, False
         self._has_trained = False
@@ -93,13 +94,18 @@ class State:
             self._verified = True
             self.extras.verify()
 
-    def end_step(self, mixes_weights: bool) -> None:
+    def note_update(self, gradient: float | None = None) -> None:
+        """Call once in a step, after its update and before its mix. `gradient` is as in Checks.end_step()."""
+        if self._hello["sync"] != "gradients":
+            self.replica.copies.end_step()
+        if self.has_peers:
+            self.checks.end_step(gradient)
+
+    def end_step(self) -> None:
         """Call when the script has trained a step."""
         self._has_trained = True
         self.schedulers.end_step()
         self._clock.local_step += 1
-        if mixes_weights:
-            self.replica.copies.end_step()
         if not self._clock.consulted and (name := self.schedulers.astray()):
             self._warn(
                 f"the tracked {name} takes its position from the script, but this worker's steps are no longer "
@@ -178,6 +184,7 @@ class State:
             self._clock.rounds.require_fit(loop)
         if not check:
             self._set_loop(loop)
+            self.momentum.share()
 
     def locate(self, epoch: int, read: int) -> Request:
         """Where the loaded checkpoint stands in this script's rounds; nothing if they are the same."""

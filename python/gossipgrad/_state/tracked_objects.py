@@ -163,6 +163,8 @@ class Tracked:
                 )
 
     def _compare_rates(self, post: dict[str, Any]) -> None:
+        if self._checks.has_skipped or post["checks"]["has_skipped"]:
+            return
         pairs = (p for own, first in zip(self._optimizers, post["rates"]) for p in zip(learning_rates(own), first))
         if not all(math.isclose(own, first, rel_tol=1e-6) for own, first in pairs):
             self._warn(

@@ -50,6 +50,8 @@ std::vector<Case> Cases() {
     for (const char* overlap : {"none", "layerwise", "step"}) {
       for (const char* encoding : {"bf16", "fp16", "int8", "topk"}) {
         if (std::string(encoding) == "topk" && std::string(payload) != "gradients") continue;
+        // Fresh partners have their own messages: see fresh_messages_test.cc and sim_fresh_test.cc.
+        if (std::string(payload) == "weights-momentum" && std::string(overlap) != "step") continue;
         for (int size = 1; size <= 9; ++size) cases.push_back({encoding, payload, overlap, size});
       }
     }
@@ -71,23 +73,19 @@ class GossipEncoding : public testing::TestWithParam<Case> {
   }
   WireFormat Format() const { return *ParseWireFormat(GetParam().encoding, 0.1, model_.seed); }
 
-  // Returns the messages of a step, in the order of their tags. Fresh gossip sends each bucket's
-  // momentum in a message of its own.
+  // Returns the messages of a step, in the order of their tags.
   std::vector<Message> Messages(ParamArena& arena) const {
-    std::vector<std::vector<size_t>> layouts = {{0}};
-    if (momentum_too() && step_overlap()) layouts = {{0, 1}};
-    if (momentum_too() && !step_overlap()) layouts = {{0}, {1}};
+    std::vector<size_t> parts = {0};
+    if (momentum_too()) parts.push_back(1);
     const ConstFlat vectors[] = {gradients() ? arena.gradients() : arena.weights(),
                                  arena.momentum()};
     std::vector<Message> messages;
-    for (const std::vector<size_t>& parts : layouts) {
-      for (const ExchangeUnit& unit : PlanUnits(arena, parts.size(), Spec().bucket_bytes).units) {
-        std::vector<ConstFlat> ranges;
-        for (const size_t part : parts) {
-          ranges.push_back(vectors[part].subspan(unit.offset, unit.count));
-        }
-        messages.push_back({unit.offset, unit.count, parts, KindsOf(arena, ranges)});
+    for (const ExchangeUnit& unit : PlanUnits(arena, parts.size(), Spec().bucket_bytes).units) {
+      std::vector<ConstFlat> ranges;
+      for (const size_t part : parts) {
+        ranges.push_back(vectors[part].subspan(unit.offset, unit.count));
       }
+      messages.push_back({unit.offset, unit.count, parts, KindsOf(arena, ranges)});
     }
     return messages;
   }

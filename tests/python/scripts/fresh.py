@@ -1,11 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Trains a model of several buckets, and writes down when its weights were mixed: fresh.py OUT [OPTION...]"""
+"""Trains a model of several buckets, and fails if its weights change outside an update: fresh.py [OPTION...]"""
 
 import argparse
-import copy
-import io
-import json
-from pathlib import Path
+import contextlib
+import os
 
 import job_gpu
 import torch
@@ -13,6 +11,8 @@ import torch.distributed as dist
 from torch import nn
 
 import gossipgrad
+from gossipgrad._base.dtensor import local
+from gossipgrad._replica import replica
 
 STEPS = 12
 
@@ -37,7 +37,7 @@ OPTIMIZERS = {
     "adam": lambda weights: torch.optim.AdamW(weights, 0.01),
     "sgd": lambda weights: torch.optim.SGD(weights, 0.05, momentum=0.9),
     "plain": lambda weights: torch.optim.SGD(weights, 0.05),
-    "adagrad": lambda weights: torch.optim.Adagrad(weights, 0.01),
+    "other": lambda weights: torch.optim.Adamax(weights, 0.01),
 }
 
 
@@ -45,8 +45,8 @@ def batch(step):
     return torch.randint(50, (48, 3), generator=torch.Generator().manual_seed(step))
 
 
-def sums(model):
-    return [float(weight.detach().float().sum()) for weight in model.parameters()]
+def values(model):
+    return torch.cat([local(weight).flatten() for weight in model.parameters()])
 
 
 def wrap(model, kind):
@@ -64,53 +64,53 @@ def wrap(model, kind):
 
 def main():
     parser = argparse.ArgumentParser()
-    parser.add_argument("out", type=Path)
     parser.add_argument("--optimizer", choices=OPTIMIZERS, default="adam")
     parser.add_argument("--wrap", choices=["ddp", "fsdp"])
-    for flag in ("cuda", "bf16", "closure", "looks"):
+    parser.add_argument("--own-codec", metavar="FILE", help="the worker that creates it encodes as a GPU's does")
+    parser.add_argument("--by-hand", action="store_true", help="updates as plain SGD, without optimizer.step()")
+    parser.add_argument("--skip", action="store_true", help="rank 1 skips an update, and all gather in each step")
+    for flag in ("cuda", "bf16", "closure", "compile"):
         parser.add_argument(f"--{flag}", action="store_true")
     options = parser.parse_args()
     device = job_gpu.select() if options.cuda else "cpu"
     if options.wrap:
         dist.init_process_group("gloo")
+    if options.own_codec:
+        with contextlib.suppress(FileExistsError):
+            os.mkdir(options.own_codec)
+            replica.needs_twin = lambda _: True
     model = Model().to(device, torch.bfloat16 if options.bf16 else torch.float32)
     wrapped = wrap(model, options.wrap)
     optimizer = OPTIMIZERS[options.optimizer](model.parameters())
     job = gossipgrad.join(wrapped, optimizer)
-    notes = {"updated": [], "at_top": [], "at_layer_0": [], "after_forward": []}
-
-    def note(key):
-        if options.looks:
-            notes[key].append(sums(model))
+    forward = torch.compile(wrapped, backend="eager") if options.compile else wrapped
+    updated = None
 
     def compute(rows):
         optimizer.zero_grad()
-        loss = wrapped(rows.to(device))
-        note("after_forward")
+        loss = forward(rows.to(device))
         loss.backward()
+        assert updated is None or values(model).equal(updated)
         return loss
 
     for step in job.steps(STEPS, epochs=1):
         rows = batch(step)[job.rank :: job.size]
         if options.wrap:
             rows = rows[dist.get_rank() :: dist.get_world_size()]
-        if options.looks:
-            with torch.no_grad():
-                model(rows)
-            copy.deepcopy(model)(rows)
-            torch.save(model, io.BytesIO())
-            note("at_top")
-            hook = model.layers[0].register_forward_hook(lambda *_: note("at_layer_0"))
         if options.closure:
             optimizer.step(lambda rows=rows: compute(rows))
         else:
             compute(rows)
+        if options.by_hand:
+            for weight in model.parameters():
+                weight.data.sub_(weight.grad, alpha=optimizer.defaults["lr"])
+            continue
+        if not (options.closure or (options.skip and (step, job.rank) == (5, 1))):
             optimizer.step()
-        if options.looks:
-            hook.remove()
-            note("updated")
+        updated = values(model)
+        if options.skip:
+            assert job.gather(step) == [step] * job.size
     job.finish()
-    (options.out / f"notes-{job.rank}.json").write_text(json.dumps(notes))
     if options.wrap:
         dist.destroy_process_group()
 

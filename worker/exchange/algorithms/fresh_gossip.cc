@@ -2,6 +2,7 @@
 #include "worker/exchange/algorithms/fresh_gossip.h"
 
 #include <algorithm>
+#include <array>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -9,51 +10,51 @@
 #include "core/status.h"
 #include "worker/exchange/algorithms/partner_exchange.h"
 #include "worker/exchange/average/replica_average.h"
+#include "worker/exchange/fresh/codec.h"
 #include "worker/exchange/health/partners_ahead.h"
 #include "worker/exchange/messaging/units.h"
 
 namespace gg {
 namespace {
 
-// Each bucket of a script costs it a few requests a step. With so many, the first one, which no
-// computing hides, is a small part of the model.
-constexpr int64_t kMaxBucketsOfBlock = 16;
+using FreshKind = fresh::Kind;
 
-// Cuts the arena of a replica that is a single block.
-std::vector<Fragment> SplitBlock(size_t floats, int64_t bucket_bytes) {
-  const auto bytes = static_cast<int64_t>(floats * sizeof(float));
-  const int64_t wanted = std::min(kMaxBucketsOfBlock, bytes / std::max<int64_t>(1, bucket_bytes));
-  const auto least = static_cast<int64_t>(floats / kMaxMessageValues + 1);
-  return SplitIntoFragments(floats, std::max(wanted, least));
+std::shared_ptr<fresh::Replica> ReplicaOf(const ExchangeContext& context) {
+  if (context.fresh_replica != nullptr) return context.fresh_replica;
+  ParamArena& arena = *context.arena;
+  const Flat second = arena.state_count() > 1 ? arena.state(1) : Flat();
+  return fresh::MakeHostReplica(*context.device, *context.stream,
+                                {arena.weights(), arena.momentum(), second});
 }
 
-// Parcels 0 .. n - 1 hold the weights of the n buckets, and the next n their momentum.
 class FreshGossip final : public ExchangeStrategy, public StepMixing {
  public:
   FreshGossip(ExchangeContext context, std::unique_ptr<PartnerSchedule> schedule)
       : context_(std::move(context)), schedule_(std::move(schedule)) {}
 
   absl::Status Build() {
+    std::vector<Fragment> ranges;
     if (is_one_block_) {
-      buckets_ = SplitBlock(context_.arena->size(), context_.spec.bucket_bytes);
+      ranges = fresh::SplitBlock(*context_.arena, context_.spec.bucket_bytes);
     } else {
-      for (const ExchangeUnit& unit : layers_.units) buckets_.push_back({unit.offset, unit.count});
+      for (const ExchangeUnit& unit : layers_.units) ranges.push_back({unit.offset, unit.count});
     }
-    PartnerMessages messages = {.partners = static_cast<int>(plan_.partners),
-                                .use = CodecUse::kAllAtOnce,
-                                .by_difference = context_.make_codec != nullptr ||
-                                                 context_.spec.encoding != "fp32" ||
-                                                 context_.no_wait,
-                                .open_rounds = 1};
-    for (const Fragment& bucket : buckets_) messages.parcels.push_back({bucket, Content::kWeights});
-    if (context_.make_codec != nullptr || !context_.arena->momentum().empty()) {
-      for (const Fragment& bucket : buckets_) {
-        messages.parcels.push_back({bucket, Content::kMomentum});
-      }
+    std::shared_ptr<fresh::Replica> replica = ReplicaOf(context_);
+    const fresh::Format format = fresh::FormatOf(
+        context_.spec.encoding, replica->has_first_moments(), replica->has_second_moments());
+    if (format.has_moments()) early_kinds_.push_back(FreshKind::kMoments);
+
+    const auto hops = static_cast<int>(plan_.partners);
+    PartnerMessages messages = {.kinds = fresh::kKinds * hops, .is_within_step = true};
+    std::vector<fresh::Layout> layouts;
+    for (const Fragment& range : ranges) {
+      const size_t note_bytes = layouts.empty() ? context_.note_bytes : 0;
+      layouts.push_back(fresh::LayOut(*context_.arena, range, format, note_bytes));
+      messages.parcels.push_back({range});
     }
-    transfers_.resize(messages.parcels.size());
-    mixed_.resize(buckets_.size() * static_cast<size_t>(plan_.partners));
-    GG_ASSIGN_OR_RETURN(link_, PartnerExchange::Create(context_, std::move(messages)));
+    buckets_.resize(ranges.size());
+    GG_ASSIGN_OR_RETURN(codec_, fresh::Codec::Create(std::move(replica), std::move(layouts), hops));
+    GG_ASSIGN_OR_RETURN(link_, PartnerExchange::Create(context_, std::move(messages), codec_));
     link_->rounds().OnStopWaiting([this] { average_.StopWaiting(); });
     return absl::OkStatus();
   }
@@ -61,52 +62,41 @@ class FreshGossip final : public ExchangeStrategy, public StepMixing {
   absl::Status BeginStep(uint64_t step) override {
     GG_RETURN_IF_ERROR(link_->BeginStep(step));
     step_ = step;
-    ready_.assign(layers_.units.size(), 0);
-    const uint64_t turn = link_->round() * static_cast<uint64_t>(plan_.partners);
-    ShowRound(*context_.metrics, *schedule_, context_.spec.rotate, turn);
-    // A job's first step has one partner, so that a slow link carries little before it is tuned.
-    const int64_t count = context_.steps_before + step > 0 ? plan_.partners : 1;
-    auto round = std::make_shared<Round>(Round{.number = link_->round(), .step = step});
-    for (int64_t hop = 0; hop < count; ++hop) {
-      round->partners.push_back(ahead_.Of(turn + static_cast<uint64_t>(hop)));
-      link_->Meet(round->partners.back());
+    MeetPartners();
+    codec_->BeginStep();
+    std::ranges::fill(buckets_, Bucket());
+    for (int bucket = 0; bucket < bucket_count(); ++bucket) {
+      for (const FreshKind kind : early_kinds_) Expect(kind, bucket);
+      Expect(FreshKind::kUpdate, bucket);
     }
-    link_->stats().met = Meeting{round->number, round->partners.front()};
-    round_ = std::move(round);
-    for (int parcel = 0; parcel < parcels(); ++parcel) {
-      if (!transfers_[parcel].is_open()) ExpectNext(parcel);
+    for (int bucket = 0; bucket < bucket_count(); ++bucket) {
+      for (const FreshKind kind : early_kinds_) GG_RETURN_IF_ERROR(SendNext(kind, bucket));
     }
     return absl::OkStatus();
   }
 
-  absl::Status BlockNeeded(BlockIndex block) override {
-    if (is_one_block_) return Finish(0, bucket_count());
-    return WeightsNeeded(layers_.unit_of_block[block]);
-  }
+  absl::Status BlockNeeded(BlockIndex /*block*/) override { return PassOnArrivals(); }
 
   absl::Status GradientReady(BlockIndex block) override {
-    const int first = is_one_block_ ? 0 : layers_.unit_of_block[block];
-    const int end = is_one_block_ ? bucket_count() : first + 1;
-    // The owner of a single block may have updated it without asking for all.
-    GG_RETURN_IF_ERROR(Finish(first, end));
-    GG_RETURN_IF_ERROR(Finish(bucket_count() + first, bucket_count() + end));
+    if (is_one_block_) {
+      GG_RETURN_IF_ERROR(BeforeUpdate());
+      return context_.update(block, step_);
+    }
+    const int bucket = layers_.unit_of_block[block];
+    GG_RETURN_IF_ERROR(Prepare(bucket, bucket + 1));
     GG_RETURN_IF_ERROR(context_.update(block, step_));
-    if (!is_one_block_ && ++ready_[first] < layers_.units[first].blocks) return absl::OkStatus();
-    for (int bucket = first; bucket < end; ++bucket) GG_RETURN_IF_ERROR(Start(bucket));
-    return is_one_block_ ? absl::OkStatus() : PassOnArrivals();
+    if (++buckets_[bucket].updated_blocks < layers_.units[bucket].blocks) return absl::OkStatus();
+    GG_RETURN_IF_ERROR(SendNext(FreshKind::kUpdate, bucket));
+    return PassOnArrivals();
   }
 
   absl::StatusOr<ExchangeStats> EndStep(uint64_t step) override {
     steps_done_ = step + 1;
-    for (int parcel = bucket_count(); parcel < parcels(); ++parcel) {
-      GG_RETURN_IF_ERROR(Start(parcel));
-    }
-    if (plan_.overlap == OverlapMode::kNone) GG_RETURN_IF_ERROR(FinishAll());
+    GG_RETURN_IF_ERROR(AfterUpdate(/*mixes=*/true));
     // The skipped rounds count, so that a worker that was away meets the others at later averages.
     if (const uint64_t paced = steps_done_ + link_->rounds().skipped_rounds();
         average_.Due(paced)) {
       link_->watch().ResetBudget();
-      GG_RETURN_IF_ERROR(FinishAll());
       GG_RETURN_IF_ERROR(average_.RunPeriodic(paced, link_->watch(), link_->stats()));
     }
     link_->EndStep();
@@ -115,8 +105,6 @@ class FreshGossip final : public ExchangeStrategy, public StepMixing {
 
   absl::StatusOr<ExchangeStats> Settle() override {
     GG_RETURN_IF_ERROR(link_->aborted());
-    link_->watch().ResetBudget();
-    GG_RETURN_IF_ERROR(FinishAll());
     link_->Settle();
     return link_->TakeStats();
   }
@@ -135,127 +123,154 @@ class FreshGossip final : public ExchangeStrategy, public StepMixing {
     link_->Abort(std::move(why));
   }
 
-  const std::vector<Fragment>& buckets() const override { return buckets_; }
-  bool IsOpen() const override { return std::ranges::any_of(transfers_, &Transfer::is_open); }
+  void SetNotes(absl::string_view notes) override { codec_->SetNotes(notes); }
+  absl::string_view notes() override { return codec_->notes(); }
 
-  absl::Status WeightsNeeded(int bucket) override {
-    GG_RETURN_IF_ERROR(PassOnArrivals());
-    GG_RETURN_IF_ERROR(Finish(bucket, bucket + 1));
-    return PassOnArrivals();
+  bool HasMoreToPassOn() const override {
+    return std::ranges::any_of(buckets_, [&](const Bucket& bucket) {
+      return std::ranges::any_of(early_kinds_,
+                                 [&](FreshKind kind) { return bucket.of(kind).sent < hops(); });
+    });
   }
 
-  absl::Status PassOnMomentum() override { return PassOn(bucket_count(), parcels()); }
-  absl::Status MomentumNeeded() override { return Finish(bucket_count(), parcels()); }
-
- private:
-  struct Round {
-    uint64_t number = 0;
-    uint64_t step = 0;
-    std::vector<Partners> partners = {};
-  };
-
-  // One parcel's way through the partners of a round.
-  struct Transfer {
-    std::shared_ptr<const Round> round;  // null: all are mixed
-    int hop = 0;                         // the partner whose message it waits for
-
-    bool is_open() const { return round != nullptr; }
-    bool has_more_partners() const { return is_open() && hop + 1 < std::ssize(round->partners); }
-  };
-
-  int bucket_count() const { return static_cast<int>(buckets_.size()); }
-  int parcels() const { return static_cast<int>(transfers_.size()); }
-  int UnitOf(int parcel, int hop) const { return hop * parcels() + parcel; }
-
-  void ExpectNext(int parcel) {
-    for (int hop = 0; hop < std::ssize(round_->partners); ++hop) {
-      link_->Expect(UnitOf(parcel, hop), round_->partners[hop]);
-    }
-  }
-
-  absl::Status Start(int parcel) {
-    transfers_[parcel] = {.round = round_};
-    for (size_t hop = 1; hop < round_->partners.size(); ++hop) {
-      link_->Promise(round_->partners[hop].send_to, round_->number);
-    }
-    return Send(parcel);
-  }
-
-  absl::Status Send(int parcel) {
-    const auto& [round, hop] = transfers_[parcel];
-    Partners partners = round->partners[hop];
-    // Nobody waits for a message in a view that ends, or of a round that all have passed.
-    if (link_->rounds().alone() || round->number + 1 < link_->round()) partners.send_to = -1;
-    return link_->Share(UnitOf(parcel, hop), partners, round->number, round->step);
-  }
-
-  // Mixes the parcel with its present partner, and sends it to the next.
-  absl::Status Advance(int parcel) {
-    Transfer& transfer = transfers_[parcel];
-    const int unit = UnitOf(parcel, transfer.hop);
-    const int of_weights = transfer.hop * bucket_count() + parcel % bucket_count();
-    if (parcel < bucket_count()) {
-      GG_ASSIGN_OR_RETURN(mixed_[of_weights], link_->Close(unit));
-    } else if (mixed_[of_weights]) {
-      GG_RETURN_IF_ERROR(link_->Close(unit).status());
-    } else {
-      link_->Skip(unit);
-    }
-    if (transfer.has_more_partners()) {
-      ++transfer.hop;
-      GG_RETURN_IF_ERROR(Send(parcel));
-      link_->Fulfil(transfer.round->partners[transfer.hop].send_to, transfer.round->number);
-    } else if (std::exchange(transfer.round, nullptr) != round_) {
-      ExpectNext(parcel);
-    }
-    return absl::OkStatus();
-  }
-
-  // Whether the weights that decide about this parcel's present partner have had their turn.
-  bool MayAdvance(int parcel) const {
-    if (parcel < bucket_count()) return true;
-    const Transfer& weights = transfers_[parcel - bucket_count()];
-    return weights.round != transfers_[parcel].round || weights.hop > transfers_[parcel].hop;
-  }
-
-  // Sends on what has come from all partners but the last, without waiting.
-  absl::Status PassOnArrivals() {
-    for (int parcel = 0; parcel < parcels(); ++parcel) {
-      while (transfers_[parcel].has_more_partners() && MayAdvance(parcel) &&
-             link_->HasEnded(UnitOf(parcel, transfers_[parcel].hop))) {
-        GG_RETURN_IF_ERROR(Advance(parcel));
-      }
-    }
-    return absl::OkStatus();
-  }
-
-  // Takes these parcels to their last partner, all through one partner before the next.
-  absl::Status PassOn(int first, int end) {
-    for (int64_t hop = 0; hop + 1 < plan_.partners; ++hop) {
-      for (int parcel = first; parcel < std::min(end, parcels()); ++parcel) {
-        const Transfer& transfer = transfers_[parcel];
-        if (transfer.has_more_partners() && transfer.hop == hop) {
-          GG_RETURN_IF_ERROR(Advance(parcel));
+  absl::Status PassOnArrivals() override {
+    for (int bucket = 0; bucket < bucket_count(); ++bucket) {
+      for (const FreshKind kind : {FreshKind::kWeights, FreshKind::kMoments, FreshKind::kUpdate}) {
+        const Progress& progress = buckets_[bucket].of(kind);
+        while (progress.is_open() && progress.sent < hops() &&
+               link_->HasEnded(codec_->ParcelOf(kind, progress.received, bucket))) {
+          GG_RETURN_IF_ERROR(Advance(kind, bucket));
         }
       }
     }
     return absl::OkStatus();
   }
 
-  absl::Status Finish(int first, int end) {
-    GG_RETURN_IF_ERROR(PassOn(first, end));
-    for (int parcel = first; parcel < std::min(end, parcels()); ++parcel) {
-      if (transfers_[parcel].is_open()) GG_RETURN_IF_ERROR(Advance(parcel));
+  absl::Status BeforeUpdate() override { return Prepare(0, bucket_count()); }
+
+  absl::Status AfterUpdate(bool mixes) override {
+    GG_RETURN_IF_ERROR(BeforeUpdate());
+    if (!mixes) codec_->KeepWeights();
+    for (int bucket = 0; bucket < bucket_count(); ++bucket) {
+      if (buckets_[bucket].of(FreshKind::kUpdate).sent == 0) {
+        GG_RETURN_IF_ERROR(SendNext(FreshKind::kUpdate, bucket));
+      }
+    }
+    return Finish({FreshKind::kUpdate}, 0, bucket_count());
+  }
+
+  void WhileAway(absl::FunctionRef<void()> action) override {
+    const bool owes_update = buckets_.back().of(FreshKind::kUpdate).sent == 0;
+    if (owes_update) link_->rounds().MarkIdle();
+    action();
+    if (owes_update) link_->rounds().Resume();
+  }
+
+ private:
+  // How many partners of the step one kind of message has been exchanged with.
+  struct Progress {
+    int sent = 0;
+    int received = 0;  // or given up
+
+    bool is_open() const { return received < sent; }
+  };
+
+  struct Bucket {
+    std::array<Progress, fresh::kKinds> kinds = {};
+    bool has_mixed_moments = false;
+    int updated_blocks = 0;
+
+    Progress& of(FreshKind kind) { return kinds[static_cast<size_t>(kind)]; }
+    const Progress& of(FreshKind kind) const { return kinds[static_cast<size_t>(kind)]; }
+  };
+
+  int bucket_count() const { return static_cast<int>(buckets_.size()); }
+  int hops() const { return static_cast<int>(partners_.size()); }
+
+  Partners PartnersOf(FreshKind kind, int hop) const {
+    return kind == FreshKind::kMoments ? moment_partners_[hop] : partners_[hop];
+  }
+
+  void MeetPartners() {
+    const auto count = static_cast<uint64_t>(plan_.partners);
+    const uint64_t round = link_->round();
+    ShowRound(*context_.metrics, *schedule_, context_.spec.rotate, round * count);
+    partners_.clear();
+    moment_partners_.clear();
+    // A job's first step has one partner, so that a slow link carries little before it is tuned.
+    for (uint64_t hop = 0; hop < (context_.steps_before + step_ > 0 ? count : 1); ++hop) {
+      partners_.push_back(ahead_.Of(round * count + hop));
+      link_->Meet(partners_.back());
+      if (early_kinds_.back() != FreshKind::kMoments) continue;
+      const uint64_t before = round > 0 ? round - 1 : 0;
+      moment_partners_.push_back(schedule_->At(context_.rank, before * count + hop));
+      link_->Meet(moment_partners_.back());
+    }
+    link_->stats().met = Meeting{round, partners_.front()};
+  }
+
+  void Expect(FreshKind kind, int bucket) {
+    for (int hop = 0; hop < hops(); ++hop) {
+      link_->Expect(codec_->ParcelOf(kind, hop, bucket), PartnersOf(kind, hop));
+    }
+  }
+
+  absl::Status SendNext(FreshKind kind, int bucket) {
+    const int hop = buckets_[bucket].of(kind).sent++;
+    Partners partners = PartnersOf(kind, hop);
+    // Nobody waits for a message in a view that ends.
+    if (link_->rounds().alone()) partners.send_to = -1;
+    return link_->Share(codec_->ParcelOf(kind, hop, bucket), partners);
+  }
+
+  // A worker that waits for a silent partner holds back its later messages. It gives up sooner than
+  // those who wait for these, so that they do not blame it. The step's last wait has the whole
+  // deadline.
+  double WaitShare(FreshKind kind, int hop) const {
+    constexpr double kFirstShare = 0.7;
+    const int stage = kind == FreshKind::kUpdate ? hops() + hop : hop;
+    return kFirstShare + (1 - kFirstShare) * stage / (2 * hops() - 1);
+  }
+
+  // Waits for the present partner's message, and sends ours to the next partner.
+  absl::Status Advance(FreshKind kind, int bucket) {
+    const int hop = buckets_[bucket].of(kind).received++;
+    const int parcel = codec_->ParcelOf(kind, hop, bucket);
+    if (kind != FreshKind::kUpdate ||
+        codec_->HasArrived(codec_->ParcelOf(FreshKind::kWeights, hop, bucket))) {
+      link_->watch().SetWaitShare(WaitShare(kind, hop));
+      GG_RETURN_IF_ERROR(link_->Close(parcel).status());
+      link_->watch().SetWaitShare(1);
+    } else {
+      link_->Skip(parcel);
+    }
+    return hop + 1 < hops() ? SendNext(kind, bucket) : absl::OkStatus();
+  }
+
+  // Takes these messages of the buckets through one partner before the next. Those of other buckets
+  // are passed on too, since other members wait for them.
+  absl::Status Finish(const std::vector<FreshKind>& kinds, int first, int end) {
+    for (int hop = 0; hop < hops(); ++hop) {
+      const bool is_last = hop + 1 == hops();
+      for (int bucket = is_last ? first : 0; bucket < (is_last ? end : bucket_count()); ++bucket) {
+        for (const FreshKind kind : kinds) {
+          if (buckets_[bucket].of(kind).received == hop) GG_RETURN_IF_ERROR(Advance(kind, bucket));
+        }
+      }
     }
     return absl::OkStatus();
   }
 
-  // The order is that of a step, since a partner may be in one.
-  absl::Status FinishAll() {
-    for (int index = 0; index < bucket_count(); ++index) {
-      GG_RETURN_IF_ERROR(WeightsNeeded(is_one_block_ ? index : bucket_count() - 1 - index));
+  // Makes the buckets ready for their update. Idempotent.
+  absl::Status Prepare(int first, int end) {
+    GG_RETURN_IF_ERROR(Finish(early_kinds_, first, end));
+    for (int bucket = first; bucket < end; ++bucket) {
+      if (std::exchange(buckets_[bucket].has_mixed_moments, true)) continue;
+      const absl::Time begin = context_.clock->Now();
+      GG_RETURN_IF_ERROR(codec_->MixMoments(bucket));
+      link_->stats().mixed += context_.clock->Now() - begin;
     }
-    return MomentumNeeded();
+    return absl::OkStatus();
   }
 
   ExchangeContext context_;
@@ -265,15 +280,16 @@ class FreshGossip final : public ExchangeStrategy, public StepMixing {
   const UnitPlan layers_ = PlanUnits(*context_.arena, 1, context_.spec.bucket_bytes);
   PartnersAhead ahead_{*schedule_, context_.rank, *context_.group};
   ReplicaAverage average_{context_};
-  std::vector<Fragment> buckets_;
+  std::vector<FreshKind> early_kinds_ = {FreshKind::kWeights};  // those that leave at BeginStep
+  std::shared_ptr<fresh::Codec> codec_;
   std::unique_ptr<PartnerExchange> link_;
 
   uint64_t step_ = 0;
   uint64_t steps_done_ = 0;
-  std::shared_ptr<const Round> round_;  // of the present step
-  std::vector<Transfer> transfers_;     // by parcel
-  std::vector<uint8_t> mixed_;          // by hop and bucket: whether the last weights were
-  std::vector<int> ready_;              // gradients of this step, for each of layers_.units
+  // These three are of the present step.
+  std::vector<Partners> partners_;
+  std::vector<Partners> moment_partners_;
+  std::vector<Bucket> buckets_;
 };
 
 }  // namespace

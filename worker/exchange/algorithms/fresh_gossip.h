@@ -1,15 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// gossip-grad with fresh partners (docs/algorithms/gossip-grad.md#fresh-partners): after an update,
-// a bucket's weights are mixed before the next forward pass uses them, and its momentum before the
-// next update. The two travel in messages of their own, the weights first.
+// gossip-grad with fresh partners (docs/algorithms/gossip-grad.md#fresh-partners). A step has three
+// messages for each bucket and partner (worker/exchange/fresh/codec.h):
 //
-// With several partners, a parcel goes to the second as soon as it is mixed with the first's. So
-// the partners are served at once, with different parcels, and the result is that of mixing with
-// them in turn. All members wait for their parcels in the same order, which rules out a deadlock.
+//   weights   leave at BeginStep   are kept until the update comes
+//   moments   leave at BeginStep   are mixed before the bucket's update
+//   update    leaves after that    is mixed together with the weights, by EndStep
 //
-// A partner whose weights of a bucket were not mixed, because they were late or refused, has its
-// momentum of that bucket skipped too.
+// Nothing is open between two steps. With several partners, a message goes to the second as soon as
+// the first's has come, and the result is that of mixing with them in turn. All members wait for
+// their messages in the same order, which rules out a deadlock.
+//
+// The moments go to the partners of the step before. With those of this step, the update would
+// reach the same replicas again, and not new ones.
+//
+// A partner whose weights of a bucket were late or refused has its update of that bucket skipped.
 //
 // Thread-safety: as ExchangeStrategy.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_FRESH_GOSSIP_H_
@@ -23,8 +28,7 @@
 
 namespace gg {
 
-// context.size >= 2.
-// kResourceExhausted: no memory for the messages.
+// context.size >= 2. kResourceExhausted: no memory for the messages.
 absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeFreshGossip(
     ExchangeContext context, std::unique_ptr<PartnerSchedule> schedule);
 

@@ -20,7 +20,7 @@
 namespace gg {
 namespace {
 
-class GossipGrad final : public ExchangeStrategy {
+class GossipGrad final : public ExchangeStrategy, public StepMixing {
  public:
   GossipGrad(ExchangeContext context, std::unique_ptr<PartnerSchedule> schedule)
       : context_(std::move(context)), schedule_(std::move(schedule)) {}
@@ -115,6 +115,17 @@ class GossipGrad final : public ExchangeStrategy {
   }
 
   StragglerControl& stragglers() override { return link_->rounds(); }
+
+  StepMixing* step_mixing() override {
+    const bool is_late = overlap_ == kStep && !gradients();
+    return context_.mixes_on_request && is_late ? this : nullptr;
+  }
+
+  // Mixes what the next BeginStep would.
+  absl::Status AfterUpdate(bool mixes) override {
+    steps_done_ = step_ + 1;
+    return mixes && steps_done_ % period_ == 0 ? CloseModel() : absl::OkStatus();
+  }
 
   void Abort(absl::Status why) override {
     average_.Abort(why);

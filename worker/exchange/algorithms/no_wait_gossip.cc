@@ -25,7 +25,7 @@ size_t MaxFloats(const FragmentCodec& codec, size_t fragments) {
   return floats;
 }
 
-class NoWaitGossip final : public RequestMethod {
+class NoWaitGossip final : public RequestMethod, public StepMixing {
  public:
   NoWaitGossip(ExchangeContext context, std::unique_ptr<PartnerSchedule> schedule,
                std::shared_ptr<FragmentCodec> codec, size_t fragments, Requests requests)
@@ -46,6 +46,9 @@ class NoWaitGossip final : public RequestMethod {
     step_ = kEndStep;
     return RequestMethod::AverageReplicas(deadline);
   }
+
+  StepMixing* step_mixing() override { return context_.mixes_on_request ? this : nullptr; }
+  absl::Status AfterUpdate(bool mixes) override { return mixes ? Attend() : absl::OkStatus(); }
 
  private:
   // A note's weight is the version of the values, or in a kDifference the change of version.
@@ -242,7 +245,13 @@ absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeNoWaitGossip(
   // Weights cannot be sent in part.
   if (context.spec.encoding == "topk") context.spec.encoding = "int8";
   context.spec.average_every = 0;
-  const bool has_momentum = context.plan().payload == Payload::kWeightsAndMomentum;
+  // These messages have neither the second moment nor the update that make fresh ones safe.
+  const bool is_beside_fresh = context.plan().fresh_workers > 0;
+  if (is_beside_fresh && context.spec.tune == "auto" && !IsFixed(context.spec, "encoding")) {
+    context.spec.encoding = "fp32";
+  }
+  const bool has_momentum =
+      context.plan().payload == Payload::kWeightsAndMomentum && !is_beside_fresh;
   const size_t floats = context.arena->size();
   // A fresh job's spec has one fragment, however large the model is.
   const auto least = static_cast<int64_t>((floats + kMaxMessageValues - 1) / kMaxMessageValues);
@@ -251,7 +260,7 @@ absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeNoWaitGossip(
        SplitIntoFragments(floats, std::max(context.spec.fragments, least))) {
     parcels.push_back({fragment, has_momentum ? Content::kWeightsAndMomentum : Content::kWeights});
   }
-  GG_ASSIGN_OR_RETURN(auto codec, MakeCodec(context, parcels, CodecUse::kRequests));
+  GG_ASSIGN_OR_RETURN(auto codec, MakeCodec(context, parcels));
   return std::make_unique<NoWaitGossip>(std::move(context), std::move(schedule), std::move(codec),
                                         parcels.size(), requests);
 }

@@ -8,7 +8,7 @@
 // Each fragment has a version: the steps that have gone into it, averaged along with its values. If
 // two versions differ by more than the staleness bound, the newer values replace the older.
 //
-// A fragment holds the weights, and their momentum if the job sends that. Workers may take
+// A fragment holds the weights, and their momentum if the job sends that to late partners. Workers may take
 // different numbers of steps.
 // Thread-safety: as ExchangeStrategy.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_NO_WAIT_GOSSIP_H_

@@ -18,31 +18,31 @@ bool NeedsFewBuffers(const ExchangeContext& context) {
 }
 
 PartnerExchange::PartnerExchange(ExchangeContext& context, PartnerMessages messages,
-                                 std::shared_ptr<FragmentCodec> codec)
+                                 std::shared_ptr<MessageCodec> codec)
     : context_(context),
       messages_(std::move(messages)),
       codec_(std::move(codec)),
-      distance_units_(static_cast<int>(
-          std::ssize(messages_.parcels) -
-          std::ranges::count(messages_.parcels, Content::kMomentum, &Parcel::content))),
+      parcel_count_(messages_.parcels.size() * static_cast<size_t>(messages_.kinds)),
+      distance_units_(static_cast<int>(messages_.parcels.size())),
       watch_(context),
       guard_(context),
       rounds_(*context.group, context.size, watch_),
-      exchanges_(messages_.parcels.size() * static_cast<size_t>(messages_.partners)),
+      exchanges_(parcel_count_ * static_cast<size_t>(messages_.partners)),
       described_(exchanges_.size()) {}
 
 PartnerExchange::~PartnerExchange() {
   if (inflight_ != nullptr) inflight_->Close();
 }
 
-absl::StatusOr<std::unique_ptr<PartnerExchange>> PartnerExchange::Create(ExchangeContext& context,
-                                                                         PartnerMessages messages) {
-  GG_ASSIGN_OR_RETURN(const std::shared_ptr<FragmentCodec> codec,
-                      MakeCodec(context, messages.parcels, messages.use));
+absl::StatusOr<std::unique_ptr<PartnerExchange>> PartnerExchange::Create(
+    ExchangeContext& context, PartnerMessages messages, std::shared_ptr<MessageCodec> codec) {
+  if (codec == nullptr) {
+    GG_ASSIGN_OR_RETURN(codec, MakeCodec(context, messages.parcels));
+  }
   const InflightOptions options = {.one_at_a_time = messages.one_at_a_time,
                                    .slots = codec->slots(),
-                                   .keeps_snapshot = messages.use != CodecUse::kAllAtOnce ||
-                                                     !context.device->uses_host_memory()};
+                                   .keeps_snapshot = !messages.is_within_step,
+                                   .may_be_short = messages.is_within_step};
   std::unique_ptr<PartnerExchange> exchange(
       new PartnerExchange(context, std::move(messages), codec));
   std::vector<size_t> sizes(exchange->exchanges_.size());
@@ -101,8 +101,8 @@ void PartnerExchange::Expect(int unit, const Partners& partners) {
   inflight_->PostRecv(unit, round(), partners.recv_from);
 }
 
-absl::Status PartnerExchange::Share(int unit, const Partners& partners, uint64_t round,
-                                    uint64_t step) {
+absl::Status PartnerExchange::Share(int unit, const Partners& partners) {
+  const uint64_t round = rounds_.now();
   if (inflight_->link().widens() && !described_[unit]) {
     described_[unit] = true;
     inflight_->Describe(unit, codec_->Kinds(ParcelOf(unit)));
@@ -111,7 +111,7 @@ absl::Status PartnerExchange::Share(int unit, const Partners& partners, uint64_t
   const absl::Time start = context_.clock->Now();
   exchanges_[unit] = {.open = true,
                       .snapshot = false,
-                      .step = step,
+                      .step = step_,
                       .round = round,
                       .partners = partners,
                       .begun = start};
@@ -121,8 +121,10 @@ absl::Status PartnerExchange::Share(int unit, const Partners& partners, uint64_t
   if (measure && context_.spec.norm_limit > 0) {
     GG_RETURN_IF_ERROR(codec_->MeasureNorm(ParcelOf(unit)));
   }
-  const Rank to = partners.send_to;
-  if (to < 0 && (partners.recv_from < 0 || !messages_.by_difference)) return absl::OkStatus();
+  Rank to = partners.send_to;
+  const bool needs_snapshot =
+      messages_.is_within_step || (partners.recv_from >= 0 && messages_.by_difference);
+  if (to < 0 && !needs_snapshot) return absl::OkStatus();
   // The link carries one message after the other anyway, so another buffer would gain little.
   if (const Rank holder = inflight_->HolderOfAll(); holder >= 0) {
     // Of the round before: a question about this one would tell it to give up that message.
@@ -137,13 +139,14 @@ absl::Status PartnerExchange::Share(int unit, const Partners& partners, uint64_t
       return inflight_->HasRoom(to, unit, until, enough);
     });
   }
-  GG_ASSIGN_OR_RETURN(const Flat message,
-                      inflight_->Outgoing(unit, round, to, context_.clock->Now()));
+  GG_ASSIGN_OR_RETURN(Flat message, inflight_->Outgoing(unit, round, to, context_.clock->Now()));
   watch_.Waited(start, stats_);
   GG_RETURN_IF_ERROR(inflight_->aborted());
   if (message.empty()) {
-    watch_.SendHeldBack(to, step, round, unit);
-    return absl::OkStatus();
+    watch_.SendHeldBack(std::exchange(to, -1), step_, round, BucketOf(unit));
+    if (!messages_.is_within_step) return absl::OkStatus();
+    GG_ASSIGN_OR_RETURN(message, inflight_->Outgoing(unit, round, to, context_.clock->Now()));
+    GG_RETURN_IF_ERROR(inflight_->aborted());
   }
   const absl::Time copying = context_.clock->Now();
   GG_RETURN_IF_ERROR(Fill(unit, round, message));
@@ -151,7 +154,7 @@ absl::Status PartnerExchange::Share(int unit, const Partners& partners, uint64_t
   if (to >= 0) GG_RETURN_IF_ERROR(inflight_->Send(unit, round, to));
   stats_.mixed += context_.clock->Now() - copying;
   if (to < 0) return absl::OkStatus();
-  const size_t bytes = inflight_->WireBytes(unit);
+  const size_t bytes = inflight_->WireBytes(message);
   ++stats_.messages_sent;
   stats_.bytes_sent += bytes;
   CountTraffic(context_, "sent", to, 1, bytes);
@@ -201,19 +204,19 @@ absl::StatusOr<Flat> PartnerExchange::Collect(int unit, const UnitExchange& exch
     return Flat();
   }
   if (!arrived.ok() && said == Rounds::Said::kPassed) {
-    watch_.MissedPassed(partner, exchange.step, unit, stats_);
+    watch_.MissedPassed(partner, exchange.step, BucketOf(unit), stats_);
     return Flat();
   }
   if (!arrived.ok() && said == Rounds::Said::kAside) {
-    watch_.MissedAside(partner, exchange.step, unit, stats_);
+    watch_.MissedAside(partner, exchange.step, BucketOf(unit), stats_);
     return Flat();
   }
   if (!arrived.ok()) {
     rounds_.Ask(partner, exchange.round);
-    watch_.Missed(partner, exchange.step, unit, arrived, stats_);
+    watch_.Missed(partner, exchange.step, BucketOf(unit), arrived, stats_);
     return Flat();
   }
-  CountTraffic(context_, "received", partner, 1, inflight_->WireBytes(unit));
+  CountTraffic(context_, "received", partner, 1, inflight_->WireBytes(inflight_->Received(unit)));
   if (!Acceptable(unit, exchange, age)) return Flat();
   if (messages_.by_difference && !exchange.snapshot) {
     // Nothing of ours to take the difference to; the reason was counted when it was held back.
@@ -230,7 +233,7 @@ bool PartnerExchange::Acceptable(int unit, const UnitExchange& exchange, uint64_
   const ReceiptVerdict verdict =
       guard_.Check(partner, norm, codec_->Norm(ParcelOf(unit)), messages_.bounds_age ? age : 0);
   if (verdict == ReceiptVerdict::kTake) return true;
-  watch_.Refused(partner, exchange.step, unit, verdict, guard_, stats_);
+  watch_.Refused(partner, exchange.step, BucketOf(unit), verdict, guard_, stats_);
   return false;
 }
 
@@ -286,7 +289,7 @@ void PartnerExchange::Settle() {
 }
 
 void PartnerExchange::EndStep() {
-  const uint64_t over = round() - std::min(round(), inflight_->apart() + messages_.open_rounds);
+  const uint64_t over = round() - std::min(round(), inflight_->apart());
   inflight_->ReleaseHeld(over);
   context_.group->Expire(Channel::kExchange, over);
   for (const Inflight::SendFailure& failure : inflight_->TakeSendFailures()) {

@@ -5,7 +5,7 @@
 // skipped. A worker whom the schedule gives nobody to send to or to receive from (rank -1) skips
 // that half.
 //
-// The units are the parcels, once for each partner of a round. A FragmentCodec takes the snapshots
+// The units are the parcels, once for each partner of a round. A MessageCodec takes the snapshots
 // and mixes.
 // With topk, what a message leaves out is added to the unit's next one.
 //
@@ -44,11 +44,13 @@ struct UnitExchange {
 struct PartnerMessages {
   std::vector<Parcel> parcels = {};
   int partners = 1;  // of a round
-  CodecUse use = CodecUse::kOneAtATime;
+  // The messages of each parcel to one partner. The codec numbers them kind * parcels + parcel.
+  int kinds = 1;
+  // All messages may be under way together, and each is needed until its step ends, sent or not.
+  bool is_within_step = false;
   float share = 0.5f;            // of a partner in a mix
   bool by_difference = true;     // to the snapshot; else the values have not changed since then
   bool bounds_age = true;        // by spec.staleness_bound
-  uint64_t open_rounds = 0;      // before the present one, whose messages may still be leaving
   uint64_t rounds_per_turn = 1;  // in which every unit travels once
   uint64_t measure_every = 10;   // turns between two norms or distances, which cost a pass each
   bool one_at_a_time = false;    // as InflightOptions
@@ -59,9 +61,11 @@ bool NeedsFewBuffers(const ExchangeContext& context);
 
 class PartnerExchange {
  public:
-  // Keeps pointers of `context`, which must outlive this. kResourceExhausted: no memory.
-  static absl::StatusOr<std::unique_ptr<PartnerExchange>> Create(ExchangeContext& context,
-                                                                 PartnerMessages messages);
+  // Keeps pointers of `context`, which must outlive this. Without a `codec`, it takes MakeCodec's.
+  // kResourceExhausted: no memory.
+  static absl::StatusOr<std::unique_ptr<PartnerExchange>> Create(
+      ExchangeContext& context, PartnerMessages messages,
+      std::shared_ptr<MessageCodec> codec = nullptr);
   ~PartnerExchange();
 
   // Finds the round of this step. The status of Abort.
@@ -79,14 +83,7 @@ class PartnerExchange {
   // Takes the snapshot and sends it. Without a free buffer nothing is sent, which is counted. Where
   // there is nobody to send to, a snapshot is taken only if the mix needs it. An error is local or
   // an abort.
-  absl::Status Share(int unit, const Partners& partners) {
-    return Share(unit, partners, round(), step_);
-  }
-  // The same for the present round or the one before it, which began in `step`.
-  absl::Status Share(int unit, const Partners& partners, uint64_t round, uint64_t step);
-  // As in Inflight: until then, a peer that asks is not told that this worker has passed the round.
-  void Promise(Rank to, uint64_t round) { inflight_->Promise(to, round); }
-  void Fulfil(Rank to, uint64_t round) { inflight_->Fulfil(to, round); }
+  absl::Status Share(int unit, const Partners& partners);
 
   // Waits for the partner's part of `exchange` and mixes it. False: it was skipped, which is
   // counted. `age`: the steps that lie between the snapshots and the mix. An error is local or an
@@ -115,9 +112,10 @@ class PartnerExchange {
 
  private:
   PartnerExchange(ExchangeContext& context, PartnerMessages messages,
-                  std::shared_ptr<FragmentCodec> codec);
+                  std::shared_ptr<MessageCodec> codec);
 
-  size_t ParcelOf(int unit) const { return static_cast<size_t>(unit) % messages_.parcels.size(); }
+  size_t ParcelOf(int unit) const { return static_cast<size_t>(unit) % parcel_count_; }
+  int BucketOf(int unit) const { return unit % static_cast<int>(messages_.parcels.size()); }
   // Fills the unit's message; with topk, together with what earlier ones have left out.
   absl::Status Fill(int unit, uint64_t round, Flat message);
   // Returns the partner's part, which is valid until the next Expect, or nothing if it is skipped.
@@ -132,8 +130,9 @@ class PartnerExchange {
 
   ExchangeContext& context_;
   const PartnerMessages messages_;
-  const std::shared_ptr<FragmentCodec> codec_;
-  const int distance_units_;  // the model's distance to a partner is that of the first so many
+  const std::shared_ptr<MessageCodec> codec_;
+  const size_t parcel_count_;  // of the codec
+  const int distance_units_;   // the model's distance to a partner is that of the first so many
   PartnerWatch watch_;
   ReceiptGuard guard_;
   Rounds rounds_;

@@ -68,7 +68,7 @@ absl::StatusOr<std::unique_ptr<PartnerSchedule>> ScheduleOfPunctual(
 
 // The exchange of a punctual member. The fresh part drives the optimizer. The other part answers
 // the stragglers, and ends the training, since it knows how to wait for them.
-class PunctualGossip final : public ExchangeStrategy {
+class PunctualGossip final : public ExchangeStrategy, public StepMixing {
  public:
   absl::Status Build(ExchangeContext context, std::unique_ptr<PartnerSchedule> schedule) {
     on_incident_ = std::move(context.on_incident);
@@ -111,7 +111,19 @@ class PunctualGossip final : public ExchangeStrategy {
   }
 
   StragglerControl& stragglers() override { return fresh_->stragglers(); }
-  StepMixing* step_mixing() override { return fresh_->step_mixing(); }
+  StepMixing* step_mixing() override { return fresh_->step_mixing() == nullptr ? nullptr : this; }
+
+  void SetNotes(absl::string_view notes) override { mixing().SetNotes(notes); }
+  absl::string_view notes() override { return mixing().notes(); }
+  absl::Status PassOnArrivals() override { return mixing().PassOnArrivals(); }
+  bool HasMoreToPassOn() const override { return mixing().HasMoreToPassOn(); }
+  absl::Status BeforeUpdate() override { return mixing().BeforeUpdate(); }
+
+  absl::Status AfterUpdate(bool mixes) override {
+    GG_RETURN_IF_ERROR(mixing().AfterUpdate(mixes));
+    StepMixing* const answers = answers_->step_mixing();
+    return answers == nullptr ? absl::OkStatus() : answers->AfterUpdate(mixes);
+  }
 
   void Abort(absl::Status why) override {
     fresh_->Abort(why);
@@ -119,6 +131,8 @@ class PunctualGossip final : public ExchangeStrategy {
   }
 
  private:
+  StepMixing& mixing() const { return *fresh_->step_mixing(); }
+
   absl::AnyInvocable<void(const PartnerIncident&)> on_incident_;
   std::unique_ptr<ExchangeStrategy> fresh_;
   std::unique_ptr<ExchangeStrategy> answers_;

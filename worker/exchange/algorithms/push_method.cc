@@ -44,7 +44,7 @@ absl::Status PushMethod::BeginStep(uint64_t step) {
   GG_RETURN_IF_ERROR(mailbox_->aborted());
   step_ = step;
   for (Peer& peer : peers_) peer.told = false;
-  return Attend();
+  return context_.mixes_on_request ? absl::OkStatus() : Attend();
 }
 
 absl::StatusOr<ExchangeStats> PushMethod::EndStep(uint64_t step) {

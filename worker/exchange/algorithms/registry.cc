@@ -131,6 +131,7 @@ ExchangeContext ExchangeContext::WithoutCallbacks() const {
   copy.no_wait = no_wait;
   copy.shares = shares;
   copy.make_codec = make_codec;
+  copy.mixes_on_request = mixes_on_request;
   return copy;
 }
 

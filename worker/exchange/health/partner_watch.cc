@@ -78,17 +78,23 @@ PartnerWatch::PartnerWatch(ExchangeContext& context)
       health_(context.size, deadline_),
       told_away_(static_cast<size_t>(context.size)) {}
 
+absl::Duration PartnerWatch::Patience(Rank partner, absl::Time now) const {
+  return wait_share_ * health_.Patience(partner, now);
+}
+
 absl::Time PartnerWatch::WaitUntil(Rank partner, uint64_t round) const {
   const absl::Time now = context_.clock->Now();
   if (health_.Aside(partner, round, now)) return now;
-  return std::max(now + std::min(budget_.left(), health_.Patience(partner, now)),
+  const absl::Duration left =
+      std::max(absl::ZeroDuration(), budget_.left() - (1 - wait_share_) * deadline_);
+  return std::max(now + std::min(left, Patience(partner, now)),
                   Extension(partner, round).value_or(now));
 }
 
 std::optional<absl::Time> PartnerWatch::Extension(Rank partner, uint64_t round) const {
   const absl::Time now = context_.clock->Now();
   const absl::Duration left =
-      health_.Patience(partner, now) - context_.group->Silence(partner, std::nullopt);
+      Patience(partner, now) - context_.group->Silence(partner, std::nullopt);
   if (left <= absl::ZeroDuration() || health_.Aside(partner, round, now)) return std::nullopt;
   return now + left;
 }
@@ -134,8 +140,7 @@ void PartnerWatch::Missed(Rank partner, uint64_t step, int unit, const absl::Sta
        absl::StrCat(
            "step ", step, " continued without bucket ", unit, " of ", Name(partner), ": ",
            status.message(),
-           waited ? absl::StrCat(" within ", absl::FormatDuration(health_.Patience(partner, now)))
-                  : ""));
+           waited ? absl::StrCat(" within ", absl::FormatDuration(Patience(partner, now))) : ""));
   // A corrupt message costs no waiting, and its sender is alive.
   if (reason == SkipReason::kCorrupt) return;
   health_.Missed(partner, step, reason == SkipReason::kLost, now);

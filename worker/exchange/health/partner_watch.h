@@ -52,6 +52,8 @@ class PartnerWatch {
 
   // A new step, or a Settle: the time to wait is full again.
   void ResetBudget() { budget_.Reset(); }
+  // From here on, waits end after this share of their deadline.
+  void SetWaitShare(double share) { wait_share_ = share; }
   absl::Duration deadline() const { return deadline_; }
   // Until when to wait for something of `round` of `partner` now.
   absl::Time WaitUntil(Rank partner, uint64_t round) const;
@@ -98,6 +100,7 @@ class PartnerWatch {
   void AverageLeftOut() { Count(SkipReason::kAverage); }
 
  private:
+  absl::Duration Patience(Rank partner, absl::Time now) const;
   // A unit of the partner's was not mixed.
   void Skip(SkipReason reason, ExchangeStats& stats);
   void Count(SkipReason reason);
@@ -109,6 +112,7 @@ class PartnerWatch {
   ExchangeContext& context_;
   const absl::Duration deadline_;
   WaitBudget budget_;
+  double wait_share_ = 1;
   PeerHealth health_;
   std::set<std::pair<uint64_t, Rank>> told_;  // of the last few steps
   std::vector<bool> told_away_;               // by rank: that it takes no part

@@ -38,6 +38,8 @@ class Rounds final : public StragglerControl {
   void Begin(uint64_t step);
   // A step begins that has no round: this worker is no longer idle.
   void Continue() { AskAround(notes_->StepIn(Place(now_)), Place(now_)); }
+  // Undoes a MarkIdle within the present round.
+  void Resume() { AskAround(notes_->StepIn(Done()), Done()); }
   uint64_t now() const { return now_; }
   // Of this view.
   uint64_t steps_done() const { return begun_ ? step_ + 1 : 0; }

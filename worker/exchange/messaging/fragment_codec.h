@@ -7,6 +7,8 @@
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_MESSAGING_FRAGMENT_CODEC_H_
 #define GOSSIPGRAD_WORKER_EXCHANGE_MESSAGING_FRAGMENT_CODEC_H_
 
+#include <algorithm>
+#include <bit>
 #include <cstdint>
 #include <memory>
 #include <vector>
@@ -20,23 +22,14 @@
 
 namespace gg {
 
-enum class Content { kGradients, kWeights, kMomentum, kWeightsAndMomentum };
+enum class Content { kGradients, kWeights, kWeightsAndMomentum };
 
 // What one message carries.
 struct Parcel {
   Fragment fragment;
   Content content = Content::kWeights;
 
-  bool has_weights() const {
-    return content == Content::kWeights || content == Content::kWeightsAndMomentum;
-  }
-};
-
-// How a method uses its codec.
-enum class CodecUse {
-  kOneAtATime,  // It mixes a parcel before it encodes the next.
-  kAllAtOnce,   // The messages of all parcels may be under way together.
-  kRequests,    // It pulls and subtracts, out of lock step.
+  bool has_weights() const { return content != Content::kGradients; }
 };
 
 // The memory of messages that a codec encodes itself. They are opaque but for their header, and
@@ -48,16 +41,29 @@ class MessageSlots : public LazyDevice {
 
   static constexpr size_t kHeaderFloats = 16;
   static double NormIn(ConstFlat message) { return message[0]; }
+  // Where messages may be shorter than their slots, the third word has their length in floats.
+  static size_t FloatsIn(ConstFlat slot) {
+    return std::clamp<size_t>(std::bit_cast<uint32_t>(slot[2]), kHeaderFloats, slot.size());
+  }
+  static void WriteHeader(double norm, size_t floats, Flat message) {
+    message[0] = static_cast<float>(norm);
+    message[2] = std::bit_cast<float>(static_cast<uint32_t>(floats));
+  }
 
+  absl::Status RunOnHost(Stream& /*stream*/, absl::AnyInvocable<void()> function) override {
+    function();
+    return absl::OkStatus();
+  }
   // Lets the codec take a message before it is needed. Does not block. Like AllocateShared, it may
   // be called from any thread.
-  virtual void OnArrived(ConstFlat message) = 0;
+  virtual void OnArrived(ConstFlat /*message*/) {}
 };
 
 // `parcel` is an index into the parcels that the codec was made for, and w stands for its values.
-class FragmentCodec {
+// This is all that an exchange in lock step needs.
+class MessageCodec {
  public:
-  virtual ~FragmentCodec() = default;
+  virtual ~MessageCodec() = default;
 
   // The size of the parcel's message.
   virtual size_t Floats(size_t parcel) const = 0;
@@ -72,12 +78,6 @@ class FragmentCodec {
   // w += share (theirs - ours), where `ours` is the parcel's last encoded message as it decodes.
   // An empty `ours` stands for w itself, which must not have changed since.
   virtual absl::Status Mix(size_t parcel, ConstFlat theirs, ConstFlat ours, float share) = 0;
-  // difference = share (theirs - w), as it decodes; w += difference. A codec without slots calls
-  // `round` to have the link round the difference.
-  virtual absl::Status Pull(size_t parcel, ConstFlat theirs, float share, Flat difference,
-                            absl::FunctionRef<absl::Status()> round) = 0;
-  virtual absl::Status Subtract(size_t parcel, ConstFlat difference) = 0;  // w -= difference
-  virtual absl::Status Replace(size_t parcel, ConstFlat theirs) = 0;       // w = theirs
 
   // Brings Norm up to date, where encoding does not.
   virtual absl::Status MeasureNorm(size_t /*parcel*/) { return absl::OkStatus(); }
@@ -88,6 +88,17 @@ class FragmentCodec {
   // Mix; negative if it is not known. A pass over the messages is made only if it `is_due`.
   virtual absl::StatusOr<double> SquaredDistance(size_t parcel, ConstFlat theirs, ConstFlat ours,
                                                  bool is_due) = 0;
+};
+
+// Also serves the requests of gossip out of lock step.
+class FragmentCodec : public MessageCodec {
+ public:
+  // difference = share (theirs - w), as it decodes; w += difference. A codec without slots calls
+  // `round` to have the link round the difference.
+  virtual absl::Status Pull(size_t parcel, ConstFlat theirs, float share, Flat difference,
+                            absl::FunctionRef<absl::Status()> round) = 0;
+  virtual absl::Status Subtract(size_t parcel, ConstFlat difference) = 0;  // w -= difference
+  virtual absl::Status Replace(size_t parcel, ConstFlat theirs) = 0;       // w = theirs
 };
 
 }  // namespace gg

@@ -143,9 +143,8 @@ Content ContentOf(Payload payload) {
 }
 
 absl::StatusOr<std::shared_ptr<FragmentCodec>> MakeCodec(const ExchangeContext& context,
-                                                         const std::vector<Parcel>& parcels,
-                                                         CodecUse use) {
-  if (context.make_codec) return context.make_codec(parcels, use);
+                                                         const std::vector<Parcel>& parcels) {
+  if (context.make_codec) return context.make_codec(parcels, context.spec.encoding);
   GG_ASSIGN_OR_RETURN(const WireFormat format, ParseEncoding(context.spec, context.seed));
   return std::make_shared<HostCodec>(context, parcels, format);
 }

@@ -20,8 +20,7 @@ Content ContentOf(Payload payload);
 // Returns the codec of ExchangeContext::make_codec if that is set, and else the arena's, which uses
 // the context's device, stream and arena. kInvalidArgument: an unknown encoding.
 absl::StatusOr<std::shared_ptr<FragmentCodec>> MakeCodec(const ExchangeContext& context,
-                                                         const std::vector<Parcel>& parcels,
-                                                         CodecUse use);
+                                                         const std::vector<Parcel>& parcels);
 
 }  // namespace gg
 

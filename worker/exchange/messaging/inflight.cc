@@ -9,6 +9,7 @@
 #include "core/status.h"
 #include "worker/exchange/norm.h"
 #include "worker/transport/link_bound.h"
+#include "worker/transport/short_messages.h"
 
 namespace gg {
 namespace {
@@ -17,9 +18,6 @@ namespace {
 // exchange.
 constexpr absl::Duration kCancelGrace = absl::Milliseconds(100);
 
-Tag TagOf(int unit, uint64_t step) {
-  return {Channel::kExchange, step, static_cast<uint32_t>(unit)};
-}
 Tag AdmissionTag(uint64_t round) {
   return {Channel::kExchange, round, Inflight::kAdmission};
 }
@@ -63,6 +61,15 @@ absl::StatusOr<std::unique_ptr<MessageBuffer>> Inflight::Allocate(size_t floats)
   auto allocated = link_->AllocateMessage(device_, floats);
   if (!allocated.ok()) return Annotate(allocated.status(), "buffers of the exchange");
   return allocated;
+}
+
+Tag Inflight::TagOf(int unit, uint64_t step) const {
+  const uint32_t flags = options_.may_be_short ? kMayBeShort : 0;
+  return {Channel::kExchange, step, static_cast<uint32_t>(unit) | flags};
+}
+
+ConstFlat Inflight::Used(ConstFlat message) const {
+  return options_.may_be_short ? message.first(MessageSlots::FloatsIn(message)) : message;
 }
 
 void Inflight::Meet(uint64_t round, Rank from, Rank to) {
@@ -343,19 +350,8 @@ int Inflight::HeldBy(Rank peer, int unit) {
   return HeldLocked(peer, unit);
 }
 
-void Inflight::Promise(Rank to, uint64_t round) {
-  MutexLock lock(&monitor_.mu);
-  promised_.emplace(to, round);
-}
-
-void Inflight::Fulfil(Rank to, uint64_t round) {
-  MutexLock lock(&monitor_.mu);
-  promised_.erase(promised_.find({to, round}));
-}
-
 bool Inflight::HeldBack(Rank to, uint64_t round) {
   MutexLock lock(&monitor_.mu);
-  if (promised_.contains({to, round})) return true;
   return std::any_of(held_.begin(), held_.end(),
                      [&](const Held& held) { return held.to == to && held.round == round; });
 }
@@ -458,11 +454,10 @@ void Inflight::OnFilled(int unit, size_t slot, uint64_t round, Flat values) {
 }
 
 void Inflight::SendNow(Held message) {
-  link_->SendKept(
-      message.to, TagOf(message.unit, message.round), message.values, std::move(message.encoded),
-      [self = shared_from_this(), unit = message.unit, slot = message.slot](absl::Status status) {
-        self->OnSent(unit, slot, std::move(status));
-      });
+  link_->SendKept(message.to, TagOf(message.unit, message.round), Used(message.values),
+                  std::move(message.encoded),
+                  [self = shared_from_this(), unit = message.unit, slot = message.slot](
+                      absl::Status status) { self->OnSent(unit, slot, std::move(status)); });
 }
 
 void Inflight::OnSent(int unit, size_t slot, absl::Status status) {

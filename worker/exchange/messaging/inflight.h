@@ -35,7 +35,6 @@
 
 #include <cstdint>
 #include <memory>
-#include <set>
 #include <utility>
 #include <vector>
 
@@ -59,6 +58,8 @@ struct InflightOptions {
   std::shared_ptr<MessageSlots> slots = nullptr;  // holds the buffers, if set
   // False if the caller is done with Sent before the unit's next Outgoing, which saves a buffer.
   bool keeps_snapshot = true;
+  // Messages are complete at Send, and their header gives their length (MessageSlots::FloatsIn).
+  bool may_be_short = false;
 };
 
 class Inflight : public std::enable_shared_from_this<Inflight> {
@@ -109,10 +110,7 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
   static constexpr int kHeldPerPeer = 2;
   // How many there are.
   int HeldBy(Rank peer, int unit);
-  // A message of `round` to `to` will be sent later. Each Promise is followed by one Fulfil.
-  void Promise(Rank to, uint64_t round);
-  void Fulfil(Rank to, uint64_t round);
-  // Whether there is one of `round` that has not left yet, or is promised.
+  // Whether a message of `round` to `to` has not left yet.
   bool HeldBack(Rank to, uint64_t round);
   // Waits until the peer holds fewer than `limit`, and returns true, or until `enough` is; as Ended.
   bool HasRoom(Rank peer, int unit, absl::Time deadline, absl::FunctionRef<bool()> enough,
@@ -134,8 +132,8 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
   absl::Status AwaitEncoded(int unit, uint64_t step);
   // What was sent at `step`, as the partner decodes it, unchanged until the second Outgoing of the unit after that.
   Flat Sent(int unit, uint64_t step);
-  // Of the unit's message.
-  size_t WireBytes(int unit) const { return link_->WireBytes(floats_[unit]); }
+  // Of a message that is filled or received.
+  size_t WireBytes(ConstFlat message) const { return link_->WireBytes(Used(message).size()); }
   size_t SendBuffers(int unit) const { return units_[IndexOf(unit)].send.size(); }
 
   struct SendFailure {
@@ -204,6 +202,9 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
         open_until_(peers, 0) {}
   absl::StatusOr<std::unique_ptr<MessageBuffer>> Allocate(size_t floats);
   int HeldLocked(Rank peer, int unit) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(monitor_.mu);
+  Tag TagOf(int unit, uint64_t step) const;
+  // The part of a buffer that its message takes.
+  ConstFlat Used(ConstFlat message) const;
   int IndexOf(int unit) const { return options_.one_at_a_time ? 0 : unit; }  // in units_
   SendSlot& SlotOf(int unit, uint64_t step);
   // Makes a buffer of the slot, which is idle, ready for the next message.
@@ -240,7 +241,6 @@ class Inflight : public std::enable_shared_from_this<Inflight> {
   std::vector<uint64_t> open_until_
       ABSL_GUARDED_BY(monitor_.mu);  // by rank: 1 + the last round it has admitted
   std::vector<Held> held_ ABSL_GUARDED_BY(monitor_.mu);
-  std::multiset<std::pair<Rank, uint64_t>> promised_ ABSL_GUARDED_BY(monitor_.mu);
   std::vector<Admission> admissions_ ABSL_GUARDED_BY(monitor_.mu);  // not sent yet
   absl::Status aborted_ ABSL_GUARDED_BY(monitor_.mu);
   std::unique_ptr<Stream> norm_stream_;  // of incoming_; null: not needed so far

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/escaping.h"
 #include "core/spec/exchange/plan.h"
 #include "core/status.h"
 
@@ -14,6 +15,7 @@ namespace gg {
 absl::Status ScriptCollectives::Await(bool last_bare_step) {
   ScriptSession& script = shared_.script;
   for (;;) {
+    GG_RETURN_IF_ERROR(PassOnWhileComputing());
     GG_RETURN_IF_ERROR(script.Await(shared_.context.may_finish));
     ReportWarnings();
     if (script.parked_in(ScriptRequest::kMix)) {
@@ -32,30 +34,42 @@ absl::Status ScriptCollectives::Await(bool last_bare_step) {
     }
     absl::StatusOr<ScriptFrame> answer =
         AloneAnswer("the workers were not in lock step; the job now returns to it");
-    if (!needs_lock_step || !shared_.no_wait()) answer = Meet();
+    const auto meet = [&] {
+      if (!needs_lock_step || !shared_.no_wait()) answer = Meet();
+    };
+    // A member that has not skipped this step's update waits for ours, and not in the meeting.
+    shared_.mixing == nullptr ? meet() : shared_.mixing->WhileAway(meet);
     GG_RETURN_IF_ERROR(answer.status());
     GG_RETURN_IF_ERROR(script.Answer(*answer));
   }
 }
 
-absl::Status ScriptCollectives::ServeMix() {
+absl::Status ScriptCollectives::PassOnWhileComputing() {
+  constexpr absl::Duration kPoll = absl::Milliseconds(1);
   StepMixing* const mixing = shared_.mixing;
-  if (mixing == nullptr) return ProtocolViolation("it asked for a mix that is not due");
-  nlohmann::json keys = shared_.script.request().keys;
-  const nlohmann::json& bucket = keys["bucket"];
-  {
+  // A lost partner's message never comes, and only Await notices a script that hangs.
+  const absl::Time end =
+      shared_.view.clock->Now() + absl::Seconds(shared_.view.spec.exchange.collective_seconds);
+  while (mixing != nullptr && mixing->HasMoreToPassOn() && !shared_.script.HasSpoken(kPoll) &&
+         shared_.view.clock->Now() < end && shared_.context.may_finish().ok()) {
+    GG_RETURN_IF_ERROR(mixing->PassOnArrivals());
+  }
+  return absl::OkStatus();
+}
+
+// A script that has started itself again may repeat the requests of its step.
+absl::Status ScriptCollectives::ServeMix() {
+  ScriptFrame answer{"ok"};
+  if (shared_.mixing != nullptr) {
     const auto scope = PhaseTimer::Scope::Exchange(*shared_.context.phases);
-    if (keys["what"] == "relay") {
-      GG_RETURN_IF_ERROR(mixing->PassOnMomentum());
-    } else if (keys["what"] == "momentum") {
-      GG_RETURN_IF_ERROR(mixing->MomentumNeeded());
-    } else if (bucket.is_number_unsigned() && bucket < mixing->buckets().size()) {
-      GG_RETURN_IF_ERROR(mixing->WeightsNeeded(bucket.get<int>()));
+    if (TextIn(shared_.script.request().keys, "what") == "moments") {
+      GG_RETURN_IF_ERROR(shared_.mixing->BeforeUpdate());
+      answer.keys["notes"] = absl::BytesToHexString(shared_.mixing->notes());
     } else {
-      return ProtocolViolation("it asked for a bucket that does not exist");
+      GG_RETURN_IF_ERROR(std::exchange(shared_.mixing, nullptr)->AfterUpdate(/*mixes=*/true));
     }
   }
-  return shared_.script.Answer({"ok"});
+  return shared_.script.Answer(answer);
 }
 
 absl::Status ScriptCollectives::AwaitNext(bool last_bare_step) {

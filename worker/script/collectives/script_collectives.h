@@ -35,6 +35,8 @@ class ScriptCollectives {
 
  private:
   // Answers the `mix` request in which the script is parked.
+  // Until the script speaks, sends what comes from one partner on to the next.
+  absl::Status PassOnWhileComputing();
   absl::Status ServeMix();
   // Rank 1 tells rank 0 which tracked objects the others update themselves. Nobody waits for it.
   absl::Status ReportUpdated();

@@ -31,8 +31,7 @@ struct ScriptParts {
   bool all_encode = false;             // the members have the same ScriptDeclaration::codec
   std::set<int> exact_gradients = {};  // As declared, if all members agree.
   bool forgoes_momentum = false;       // The job would mix momentum if all scripts could.
-  // All scripts keep weights and momentum in the shared memory, where the workers pack them.
-  bool all_pack = false;
+  Flat second_moments = {};            // as in SharedArena
 };
 
 struct ScriptView {
@@ -90,7 +89,7 @@ struct ScriptView {
   std::optional<ScriptMeetings> meetings;
   std::optional<StateFeed> feed;
   ExchangeStrategy* exchange = nullptr;  // from the first epoch on
-  StepMixing* mixing = nullptr;  // of `exchange`, during a step whose script asks for its mixes
+  StepMixing* mixing = nullptr;  // of `exchange`, from a step's start until its mixes have landed
   absl::Duration last_step = absl::InfiniteDuration();  // of the script's own time
 };
 

@@ -132,6 +132,8 @@ absl::StatusOr<ScriptDeclaration> ParseDeclaration(const nlohmann::json& open) {
     GG_ASSIGN_OR_RETURN(declared.cuts, ParseCuts(open["cuts"], declared.weights));
   }
   declared.description = ParseDescription(open);
+  declared.has_first_moments = FlagIn(open, "first_moments");
+  declared.has_second_moments = FlagIn(open, "second_moments");
   declared.has_16_bits = FlagIn(open, "has_16_bits");
   declared.has_unmixed_buffers = FlagIn(open, "unmixed_buffers");
   for (int index = 0; index < std::ssize(declared.weights); ++index) {

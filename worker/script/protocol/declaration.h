@@ -43,6 +43,8 @@ struct ScriptDeclaration {
   // Likewise, of messages with momentum. If it is 0, the script may have said why.
   uint64_t momentum = 0;
   std::string momentum_obstacle = {};
+  bool has_first_moments = false;  // some weight has, which gossip can mix
+  bool has_second_moments = false;
   bool has_16_bits = false;  // most weights have
   // Where the shards of the weights begin, as ascending offsets. None: the script cannot keep the
   // state of sign-mean.

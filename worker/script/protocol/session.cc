@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/script/protocol/session.h"
 
+#include <poll.h>
 #include <signal.h>
 
 #include <algorithm>
@@ -245,6 +246,12 @@ absl::Status ScriptSession::Await(const MayContinue& may_continue) {
     request_ = std::move(frame);
   }
   return failed_;
+}
+
+bool ScriptSession::HasSpoken(absl::Duration timeout) const {
+  pollfd link = {process_->socket(), POLLIN, 0};
+  const timespec time = absl::ToTimespec(timeout);
+  return parked_.has_value() || ppoll(&link, 1, &time, nullptr) > 0;
 }
 
 bool ScriptSession::in_loop_body() const {

@@ -66,6 +66,8 @@ class ScriptSession {
   // Waits until the script is parked: in gather or open at first, and from then on in next, update,
   // bucket, mix, average, gather or finish. Answers `log` by itself.
   absl::Status Await(const MayContinue& may_continue);
+  // Whether Await would find a frame, or the script's end, within this time.
+  bool HasSpoken(absl::Duration timeout) const;
   // In place of Await, for a DDP program, which has requests of its own.
   absl::StatusOr<ScriptFrame> NextFrame() { return Receive(options_.job_continues); }
   bool parked_in(ScriptRequest request) const { return parked_ == request; }

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/script/replica/script_codec.h"
 
-#include <sys/mman.h>
 #include <sys/socket.h>
 
 #include <array>
@@ -11,45 +10,20 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
-#include "worker/script/replica/shared_arena.h"
 
 namespace gg {
 
-struct ScriptCodec::Slot {
-  SharedMemory memory;
-  size_t bytes = 0;
-  uint64_t id = 0;
-  uint64_t arrival = 0;  // the notice of its message, under mu_; 0: none was sent
-};
-
-class ScriptCodec::SlotBuffer final : public Buffer {
- public:
-  explicit SlotBuffer(std::shared_ptr<Slot> slot) : slot_(std::move(slot)) {}
-  // The script keeps its mapping until the next view.
-  ~SlotBuffer() override { madvise(slot_->memory.mapping.get(), slot_->bytes, MADV_REMOVE); }
-  void* data() override { return slot_->memory.mapping.get(); }
-  size_t bytes() const override { return slot_->bytes; }
-
- private:
-  const std::shared_ptr<Slot> slot_;
-};
-
 ScriptCodec::ScriptCodec(Device& host, ScriptSession& script, const std::vector<Parcel>& parcels,
                          const Options& options)
-    : MessageSlots(host),
+    : SharedSlots(host),
       script_(script),
-      number_(options.number),
       attach_{"attach",
-              {{"codec", options.number},
-               {"seed", options.seed},
+              {{"seed", options.seed},
                {"encoding", options.encoding},
-               {"awaited", options.is_awaited},
-               {"at_once", options.use == CodecUse::kAllAtOnce}}} {
+               {"awaited", options.is_awaited}}} {
   for (const auto& [fragment, content] : parcels) {
     attach_.keys["fragments"].push_back({fragment.offset, fragment.offset + fragment.count});
-    attach_.keys["contents"].push_back(content == Content::kWeights    ? "weights"
-                                       : content == Content::kMomentum ? "momentum"
-                                                                       : "both");
+    attach_.keys["contents"].push_back(content == Content::kWeights ? "weights" : "both");
   }
 }
 
@@ -79,21 +53,6 @@ void ScriptCodec::Close() {
   decltype(waiting_) dropped;  // outside the lock
   MutexLock lock(&mu_);
   dropped.swap(waiting_);
-}
-
-absl::StatusOr<std::unique_ptr<Buffer>> ScriptCodec::AllocateShared(size_t bytes) {
-  const auto slot = std::make_shared<Slot>();
-  GG_ASSIGN_OR_RETURN(slot->memory, MakeSharedMemory(bytes));
-  slot->bytes = bytes;
-  MutexLock lock(&mu_);
-  slot->id = ++last_slot_;
-  slots_[slot->memory.mapping.get()] = slot;
-  return std::make_unique<SlotBuffer>(slot);
-}
-
-std::shared_ptr<ScriptCodec::Slot> ScriptCodec::SlotOf(ConstFlat message) {
-  MutexLock lock(&mu_);
-  return slots_.at(message.data()).lock();
 }
 
 absl::Status ScriptCodec::RunOnHost(Stream& /*stream*/, absl::AnyInvocable<void()> function) {
@@ -147,17 +106,13 @@ absl::StatusOr<ScriptFrame> ScriptCodec::Attach() {
 absl::Status ScriptCodec::Call(const char* action, size_t parcel, ConstFlat message,
                                nlohmann::json keys) {
   const std::shared_ptr<Slot> slot = SlotOf(message);
-  keys["codec"] = number_;
   keys["action"] = action;
   keys["fragment"] = parcel;
   keys["slot"] = slot->id;
+  keys["slots"] = LiveIds();
   {
     MutexLock lock(&mu_);
     keys["arrival"] = slot->arrival;
-    std::erase_if(slots_, [](const auto& entry) { return entry.second.expired(); });
-    for (const auto& [address, weak] : slots_) {
-      if (const std::shared_ptr<Slot> live = weak.lock()) keys["slots"].push_back(live->id);
-    }
   }
   const ScriptFrame question{"slot", std::move(keys)};
   GG_ASSIGN_OR_RETURN(const ScriptFrame reply,

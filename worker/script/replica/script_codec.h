@@ -19,18 +19,17 @@
 #include "core/sync.h"
 #include "worker/exchange/messaging/fragment_codec.h"
 #include "worker/script/protocol/session.h"
+#include "worker/script/replica/shared_slots.h"
 
 namespace gg {
 
 class ScriptCodec final : public FragmentCodec,
-                          public MessageSlots,
+                          public SharedSlots,
                           public std::enable_shared_from_this<ScriptCodec> {
  public:
   struct Options {
-    size_t number = 0;  // among the codecs of the view; the first replaces those of earlier views
     uint64_t seed = 0;  // equal on all members
     std::string encoding = {};
-    CodecUse use = CodecUse::kOneAtATime;
     bool is_awaited = false;  // each step begins with the wait for a message
   };
 
@@ -42,7 +41,6 @@ class ScriptCodec final : public FragmentCodec,
   // Before the view's group is destroyed. Drops what still waits for a slot.
   void Close();
 
-  absl::StatusOr<std::unique_ptr<Buffer>> AllocateShared(size_t bytes) override;
   absl::Status RunOnHost(Stream& stream, absl::AnyInvocable<void()> function) override;
 
   void OnArrived(ConstFlat message) override;
@@ -62,26 +60,19 @@ class ScriptCodec final : public FragmentCodec,
   using MessageSlots::SquaredDistance;
 
  private:
-  struct Slot;
-  class SlotBuffer;
-
   ScriptCodec(Device& host, ScriptSession& script, const std::vector<Parcel>& parcels,
               const Options& options);
 
   absl::StatusOr<ScriptFrame> Attach();
-  std::shared_ptr<Slot> SlotOf(ConstFlat message);
   absl::Status Call(const char* action, size_t parcel, ConstFlat message, nlohmann::json keys = {});
   void WhenFilled(absl::AnyInvocable<void()> function);
   void Listen(int socket);
 
   ScriptSession& script_;
-  const size_t number_;
   ScriptFrame attach_;
   std::vector<size_t> floats_;  // by parcel
   Mutex mu_;
   Descriptor notices_ ABSL_GUARDED_BY(mu_);
-  std::map<const float*, std::weak_ptr<Slot>> slots_ ABSL_GUARDED_BY(mu_);
-  uint64_t last_slot_ ABSL_GUARDED_BY(mu_) = 0;
   uint64_t arrivals_ ABSL_GUARDED_BY(mu_) = 0;
   uint64_t ordered_ = 0;  // messages that the script was asked for
   uint64_t filled_ ABSL_GUARDED_BY(mu_) = 0;

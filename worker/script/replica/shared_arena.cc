@@ -60,18 +60,22 @@ absl::StatusOr<SharedMemory> MakeSharedMemory(size_t bytes) {
 
 absl::StatusOr<SharedArena> MakeSharedArena(const ScriptDeclaration& declared) {
   const size_t floats = declared.weight_floats;
-  const size_t bytes = (2 * floats + declared.buffer_floats) * sizeof(float);
+  const size_t second_offset = 2 * floats + declared.buffer_floats;
+  const size_t second_floats = declared.has_second_moments && !declared.mirrored ? floats : 0;
+  const size_t bytes = (second_offset + second_floats) * sizeof(float);
   GG_ASSIGN_OR_RETURN(SharedMemory memory, MakeSharedMemory(bytes));
   const std::shared_ptr<float>& mapping = memory.mapping;
   return SharedArena{
       ParamArena::Adopt(declared.weights, std::make_unique<MappedRange>(mapping, 0, floats),
                         std::make_unique<MappedRange>(mapping, floats, floats),
                         std::make_unique<MappedRange>(mapping, 2 * floats, declared.buffer_floats)),
+      Flat(mapping.get() + second_offset, second_floats),
       std::move(memory.descriptor),
       {{"bytes", bytes},
        {"weights", ByteOffsets(declared.weights, 0)},
        {"gradients", ByteOffsets(declared.weights, floats)},
        {"buffers", ByteOffsets(declared.buffers, 2 * floats)},
+       {"second_moments", ByteOffsets(declared.weights, second_offset)},
        {"scratch", (floats + declared.scratch_offset) * sizeof(float)}}};
 }
 

@@ -26,7 +26,11 @@ SimScenario Two(absl::string_view payload = "weights-momentum",
   return scenario;
 }
 
-constexpr int kUnits = 3;  // of weights-momentum in Two()
+constexpr int kUnits = 6;  // Fresh partners have three messages for each of two buckets.
+
+uint64_t UnitsOf(absl::string_view overlap) {
+  return overlap == "step" ? 3 : kUnits;
+}
 
 // The fate of all exchange messages from rank 1 in one step.
 auto StepFrom1(uint64_t step, SimFate fate) {
@@ -46,7 +50,8 @@ TEST(Faults, ALatePartnerCostsOneDeadlineAndIsNamedOnce) {
   cluster.network().fate = StepFrom1(2, {SimFate::kArrives, absl::Seconds(5)});
   // Messages to one peer stay in order, so those of later steps are late as well; look at the
   // first.
-  ASSERT_TRUE(cluster.RunSteps(0, 4).ok());
+  ASSERT_TRUE(cluster.RunSteps(0, 3).ok());
+  EXPECT_TRUE(cluster.worker(1).incidents().empty()) << "rank 0 gives up before it is blamed";
   const PartnerIncident& incident = OnlyIncident(cluster, 0);
   EXPECT_EQ(incident.step, 2u);
   EXPECT_EQ(incident.partner, 1);
@@ -54,11 +59,13 @@ TEST(Faults, ALatePartnerCostsOneDeadlineAndIsNamedOnce) {
   EXPECT_EQ(incident.reason, IncidentKind::kLate);
   EXPECT_EQ(
       incident.detail,
-      "step 2 continued without bucket 2 of rank 1 (worker-1): nothing had arrived within 1s");
+      "step 2 continued without bucket 0 of rank 1 (worker-1): nothing had arrived within 700ms");
   EXPECT_EQ(cluster.stats(0).exchanges_skipped, uint64_t{kUnits});
-  EXPECT_EQ(cluster.stats(0).waited, absl::Seconds(1));
-  EXPECT_EQ(cluster.worker(0).metrics().counter(CounterId::kGossipSkipped, "late"), kUnits);
-  EXPECT_EQ(cluster.worker(0).metrics().counter(CounterId::kGossipExchanges, "late"), kUnits);
+  EXPECT_GE(cluster.stats(0).waited, absl::Seconds(0.7));
+  EXPECT_LT(cluster.stats(0).waited, absl::Seconds(0.75));
+  // The two updates are not waited for, since their weights are missing.
+  EXPECT_EQ(cluster.worker(0).metrics().counter(CounterId::kGossipSkipped, "late"), kUnits - 2);
+  EXPECT_EQ(cluster.worker(0).metrics().counter(CounterId::kGossipExchanges, "late"), kUnits - 2);
 }
 
 // A view and nothing else.
@@ -100,7 +107,7 @@ TEST(Faults, ACorruptMessageIsNotMixed) {
   ASSERT_TRUE(cluster.Run().ok());
   EXPECT_EQ(OnlyIncident(cluster, 0).reason, IncidentKind::kCorrupt);
   EXPECT_EQ(cluster.stats(0).exchanges_skipped, uint64_t{kUnits});
-  EXPECT_EQ(cluster.stats(0).waited, cluster.stats(1).waited) << "nothing is waited for in vain";
+  EXPECT_LE(cluster.stats(0).waited, cluster.stats(1).waited) << "nothing is waited for in vain";
   EXPECT_TRUE(cluster.worker(1).incidents().empty());
 }
 
@@ -116,7 +123,7 @@ TEST(Faults, ALinkThatCorruptsEverythingCostsNoWaitingAndEndsWhenItIsRepaired) {
   EXPECT_EQ(cluster.stats(0).exchanges_skipped, 20u * kUnits);
   EXPECT_EQ(cluster.stats(0).exchanges_done, 10u * kUnits);
   EXPECT_EQ(cluster.worker(0).incidents().size(), 20u);
-  EXPECT_LT(cluster.stats(0).waited, absl::Milliseconds(20));
+  EXPECT_LT(cluster.stats(0).waited, 30 * absl::Milliseconds(2)) << "more than the wire takes";
 }
 
 TEST(Faults, ALostPartnerIsSkippedAtOnce) {
@@ -178,7 +185,7 @@ TEST(Faults, AStaleMessageIsDroppedAndDisturbsNoLaterStep) {
   // In step again at the end: as many mixed as before.
   const uint64_t done = cluster.stats(0).exchanges_done;
   ASSERT_TRUE(cluster.RunSteps(40, 10).ok());
-  EXPECT_EQ(cluster.stats(0).exchanges_done, done + 9 * kUnits);
+  EXPECT_EQ(cluster.stats(0).exchanges_done, done + 10 * kUnits);
 }
 
 TEST(Faults, APartnerThatComesBackIsInAgain) {
@@ -194,10 +201,10 @@ TEST(Faults, APartnerThatComesBackIsInAgain) {
   ASSERT_TRUE(cluster.Run().ok());
   for (Rank r = 0; r < 2; ++r) {
     EXPECT_GT(cluster.stats(r).exchanges_skipped, 0u);
-    // A deadline and a half of waiting, then a second of steps of 10 ms without waiting; then all is
-    // well at once.
-    EXPECT_GT(cluster.stats(r).exchanges_done, uint64_t{890 * kUnits});
-    EXPECT_LT(cluster.stats(r).waited, absl::Seconds(2));
+    // A deadline of waiting, then two seconds of steps of 10 ms without waiting; then all is well.
+    EXPECT_GT(cluster.stats(r).exchanges_done, uint64_t{790} * kUnits);
+    // The wire takes 2 ms of each step.
+    EXPECT_LT(cluster.stats(r).waited, absl::Seconds(2) + 1000 * absl::Milliseconds(2));
   }
 }
 
@@ -215,7 +222,8 @@ TEST(Faults, AMessageThatIsNotTakenHoldsItsBufferAndNobodyWaitsForever) {
     for (Rank r = 0; r < 2; ++r) {
       EXPECT_EQ(cluster.steps_done(r), 20u);
       // Every unit of every step either was mixed or is counted as one that was not.
-      EXPECT_EQ(cluster.stats(r).exchanges_done + cluster.stats(r).exchanges_skipped, 20u * kUnits)
+      EXPECT_EQ(cluster.stats(r).exchanges_done + cluster.stats(r).exchanges_skipped,
+                20 * UnitsOf(overlap))
           << overlap << " rank " << r;
     }
     EXPECT_GT(cluster.worker(0).metrics().counter(CounterId::kGossipSkipped, "send_pending"), 0);
@@ -273,7 +281,7 @@ TEST(Faults, StepsThatWereLeftOutAreNotMistakenForOthers) {
     ASSERT_TRUE(cluster.clock().Run(std::move(bodies)).ok());
     const uint64_t done = cluster.stats(0).exchanges_done;
     ASSERT_TRUE(cluster.RunSteps(9, 4).ok());
-    EXPECT_GE(cluster.stats(0).exchanges_done - done, uint64_t{3 * kUnits}) << overlap;
+    EXPECT_GE(cluster.stats(0).exchanges_done - done, uint64_t{3} * UnitsOf(overlap)) << overlap;
     EXPECT_TRUE(cluster.worker(0).incidents().empty()) << overlap;
   }
 }

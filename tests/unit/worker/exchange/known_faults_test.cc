@@ -140,10 +140,8 @@ TEST(MaTEx, WeightsAndMomentumHaveDistinctTags) {
     return SimFate();
   };
   ASSERT_TRUE(cluster.Run().ok());
-  // They travel in one message, so there is nothing to confuse: half of the bytes are weights, half
-  // momentum.
-  EXPECT_EQ(cluster.stats(0).bytes_sent,
-            scenario.steps * 2 * sizeof(float) * cluster.worker(0).arena().size());
+  // Each of two buckets has its weights, its momentum and its update.
+  EXPECT_EQ(cluster.stats(0).messages_sent, scenario.steps * 2 * 3);
 }
 
 // MaTEx CPU12: the sum over all workers times 0.5, right for two only.
