@@ -5,7 +5,9 @@ import functools
 import gzip
 import importlib
 import os
+import re
 import sys
+from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -19,6 +21,7 @@ gpt = importlib.import_module("gpt")
 
 IMAGES = Path("/usr/share/datasets/fashion-mnist")
 ROWS, IMAGES_PER_STEP = 64, 512
+WORDS, WORDS_IN_ROW = 2048, 16
 
 
 @dataclass(frozen=True)
@@ -53,6 +56,50 @@ def transformer(seed: int, rates: list[float], rows: int = ROWS) -> Training:
 
 def validation_loss(model: nn.Module) -> float:
     return float(torch.stack([model(rows) for rows in gpt.draw(text()[1], 1024, 0).chunk(32)]).mean())
+
+
+@functools.cache
+def words() -> tuple[Tensor, Tensor]:
+    """Returns the same text in rows of words. All but the most frequent count as one unknown word."""
+    files = sorted(Path(os.__file__).parent.glob("*.py"))
+    found = re.findall(rb"\w+|\S", b"".join(map(Path.read_bytes, files)))
+    numbers = {word: number for number, (word, _) in enumerate(Counter(found).most_common(WORDS - 1), 1)}
+    rows = torch.tensor([numbers.get(word, 0) for word in found]).unfold(0, WORDS_IN_ROW + 1, WORDS_IN_ROW + 1)
+    return rows[torch.arange(len(rows)) % 20 > 0], rows[::20]
+
+
+class WordModel(nn.Module):
+    """Has the example GPT's blocks between tables of words, most of which a step does not use."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.tokens = nn.Embedding(WORDS, 64)
+        self.blocks = nn.ModuleList(gpt.Block(64) for _ in range(2))
+        self.head = nn.Sequential(nn.LayerNorm(64), nn.Linear(64, WORDS))
+
+    def forward(self, rows: Tensor) -> Tensor:
+        at = torch.arange(WORDS_IN_ROW)
+        slopes = 2.0 ** (1 - at[: gpt.HEADS, None, None])
+        bias = (slopes * (at - at[:, None])).masked_fill(at > at[:, None], -torch.inf)[None]
+        x = self.tokens(rows[:, :-1])
+        for block in self.blocks:
+            x = block(x, bias)
+        return nn.functional.cross_entropy(self.head(x).flatten(0, 1), rows[:, 1:].flatten())
+
+
+def word_model(seed: int, rates: list[float]) -> Training:
+    torch.manual_seed(seed)
+    return Training(
+        WordModel(),
+        lambda weights: torch.optim.AdamW(weights, betas=(0.9, 0.999), weight_decay=0.1, fused=True),
+        lambda step: (gpt.draw(words()[0], ROWS, seed * 10**6 + step),),
+        rates,
+        max_norm=1,
+    )
+
+
+def word_loss(model: nn.Module) -> float:
+    return float(torch.stack([model(rows) for rows in gpt.draw(words()[1], 2048, 0).chunk(32)]).mean())
 
 
 @functools.cache
@@ -130,6 +177,7 @@ def fine_tuning(seed: int, rates: list[float]) -> Training:
 FINE_TUNING = Model(fine_tuning, lambda model: float(model(tokens()[1])), "loss", min, 40, 5e-4)
 MODELS = {
     "transformer": Model(transformer, validation_loss, "loss", min, 300, 0.02),
+    "rare-words": Model(word_model, word_loss, "loss", min, 300, 0.01),
     "batch-norm": Model(classifier, test_accuracy, "accuracy, %", max, 200, 0.1),
     "transformer-128": Model(functools.partial(transformer, rows=128), validation_loss, "loss", min, 300, 0.02),
 }
