@@ -151,6 +151,7 @@ nav:
       - design.md
       - protocols.md
       - formats/script-protocol.md
+      - formats/fresh-messages.md
       - formats/coded-gradients.md
       - formats/store.md
       - Tests: repository/tests/README.md
