@@ -26,10 +26,16 @@ class Calls:
         self.signs: Signs | None = None
 
     def detach(self) -> None:
-        for part in (self.slots, self.fresh, self.signs):
+        self.detach_fresh()
+        for part in (self.slots, self.signs):
             if part:
                 part.close()
-        self.slots = self.fresh = self.signs = None
+        self.slots = self.signs = None
+
+    def detach_fresh(self) -> None:
+        if self.fresh:
+            self.fresh.close()
+        self.fresh = None
 
     def await_device(self) -> None:
         """Call before the worker waits for a partner, or it would blame the link for the GPU's time."""

@@ -513,6 +513,8 @@ class Session:
         clock.begin_step(keys)
         self._enter(Phase.STEP_BEGUN)
         self.updates.begin_step(keys)
+        if not keys.get("fresh"):
+            worker.calls.detach_fresh()
         mixes_in_step = self.updates.mixing is not None and self.updates.mixing.begin_step(keys)
         if worker.size > 1:
             if not mixes_in_step:
