@@ -126,7 +126,7 @@ TEST_P(ExchangeConformance, MessagesAndBytesPerStepDoNotGrowWithTheWorkers) {
   if (PlanOf(Spec()).fresh_workers > 0) {
     // Three for each of two buckets. Each has a header and scales, and the weights their widths.
     messages = 6;
-    bytes = (3 * cluster.worker(0).arena().block_count() + 3) * 256 + (6 * 2 + 2) * 64;
+    bytes = 3 * cluster.worker(0).arena().block_count() * 256 + (6 * 2 + 2) * 64;
   }
   for (Rank r = 0; r < size(); ++r) {
     EXPECT_EQ(cluster.stats(r).messages_sent, messages * kSteps);

@@ -96,9 +96,12 @@ std::vector<Method> Methods() {
        }},
       {"gossip-grad", "weights-momentum",
        [gossip](DenseCluster& d, uint64_t step) {
+         if (step > 0) {  // The moments meet the partners of the step before.
+           gossip(d, d.v, step - 1);
+           gossip(d, d.s, step - 1);
+         }
          d.Update(d.Gradients(step), step);
          gossip(d, d.w, step);
-         gossip(d, d.v, step);
        }},
       // The update waits for the partner until the next step, and is the one of its own step all
       // the same.
@@ -234,8 +237,8 @@ TEST(StateVectors, MomentumThatIsNotThereIsLeftOutOfWhatTravels) {
   SimModel model;
   model.momentum = 0;
   for (const int size : {2, 3}) {
-    ThreadCluster with(model, SimSpec("weights-momentum", "none"), size),
-        without(model, SimSpec("weights", "none"), size);
+    ThreadCluster with(model, SimSpec("weights-momentum", "step"), size),
+        without(model, SimSpec("weights", "step"), size);
     with.Train(0, kSteps);
     without.Train(0, kSteps);
     for (Rank r = 0; r < size; ++r) {

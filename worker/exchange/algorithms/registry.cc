@@ -92,6 +92,12 @@ MadeStrategy MakeByName(ExchangeContext context, OwnedSchedule schedule) {
   return factory->make(std::move(context), std::move(schedule));
 }
 
+// Groups have no fresh partners, whose messages leave before a group that differs is healed.
+MadeStrategy MakeBetweenGroups(ExchangeContext context, OwnedSchedule schedule) {
+  if (context.size == 1) return MakeNoExchange(std::move(context));
+  return MakeGossipGrad(std::move(context), std::move(schedule));
+}
+
 absl::Status CheckView(const ExchangeContext& context) {
   if (context.size < 1 || context.rank < 0 || context.rank >= context.size) {
     return absl::InvalidArgumentError(
@@ -153,7 +159,7 @@ absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeExchange(ExchangeContext c
                                    context.group == nullptr ? nullptr : &context.group->view()));
   }
   if (context.metrics == nullptr) context.metrics = &NullMetricSink();
-  if (plan.grouped && context.size > 1) return MakeGrouped(std::move(context), MakeByName);
+  if (plan.grouped && context.size > 1) return MakeGrouped(std::move(context), MakeBetweenGroups);
   return MakeByName(std::move(context), std::move(schedule));
 }
 
