@@ -54,7 +54,7 @@ def distance(first, second):
         ("plain", ["--by-hand"], 0),
         pytest.param("adam", ["--wrap=ddp"], 2, marks=LONG),
         pytest.param("adam", ["--wrap=fsdp"], 2, marks=LONG),
-        pytest.param("adam", ["--compile"], 0, marks=LONG),
+        ("adam", ["--compile"], 0),
         pytest.param("adam", ["--cuda"], 0, marks=[LONG, pytest.mark.gpu(3)]),
     ],
 )
@@ -95,6 +95,11 @@ def test_a_scripts_codec_and_the_workers_write_the_same_messages(tmp_path, encod
 def test_a_worker_that_skips_its_update_and_meets_the_others_holds_up_nobody(tmp_path):
     """The others would wait for its update until their deadline, and it for them in the meeting."""
     train(tmp_path, 3, "--skip", exchange__collective_seconds=20, script__step_timeout_seconds=30, **TWO_PARTNERS)
+
+
+def test_an_optimizers_weights_wait_for_its_own_step():
+    result, _ = local_run(2, [sys.executable, ROOT / "tests/python/scripts/two_optimizers.py"], **LOCK_STEP)
+    assert result["warnings"] == []
 
 
 def test_a_late_partners_mix_lands_in_the_update_too(tmp_path):

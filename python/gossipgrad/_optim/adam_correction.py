@@ -15,6 +15,7 @@ from typing import Any
 import torch
 
 from .._base.dtensor import shard
+from .hooks import eager, register_first_post_hook
 
 # In the parameter groups of earlier releases, whose stored second moments are so many times DDP's.
 _SCALE = "gossipgrad_moment_scale"
@@ -58,17 +59,14 @@ class SecondMoment:
             _migrate(optimizer)
             optimizer.register_load_state_dict_post_hook(self._after_load)
             optimizer.register_state_dict_pre_hook(self._restore)  # a signal may have interrupted the step
-            optimizer.register_step_pre_hook(self._before_step)
-            hook: Any = optimizer.register_step_post_hook(self._restore)
-            hook.hooks_dict_ref().move_to_end(hook.id, last=False)  # the script's own may change the settings
+            optimizer.register_step_pre_hook(eager(self._before_step))
+            register_first_post_hook(optimizer, self._restore)  # the script's own may change the settings
 
     def _after_load(self, optimizer: Any) -> None:
         self._filled.clear()
         _migrate(optimizer)
 
     def _before_step(self, optimizer: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
-        if torch.compiler.is_compiling():  # it would compile again for each new scale
-            return None
         self._restore()  # the last step may have raised
         if self.workers == 1:
             return None
@@ -76,8 +74,7 @@ class SecondMoment:
         with torch.enable_grad():
             loss = closure() if closure else None  # first, since it may read the settings
         for group in optimizer.param_groups:
-            if not group.get("capturable"):
-                self._correct(optimizer, group)
+            self._correct(optimizer, group)
         return (args[:1], {"closure": lambda: loss}) if closure else None
 
     @torch.no_grad()

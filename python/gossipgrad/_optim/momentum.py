@@ -115,7 +115,7 @@ class Momentum:
         return Mixed.FIRST if any(keys.first for keys in own) else Mixed.NOTHING
 
     def note_update(self) -> None:
-        """Call from a hook of optimizer.step(). A compiled update runs none, and so is not corrected."""
+        """Call from a hook of optimizer.step(). A CUDA graph's update runs none, and so is not corrected."""
         self._updates_ago = 0
 
     def begin_step(self) -> None:

@@ -16,6 +16,7 @@ import torch
 from .._base.dtensor import shard
 from .._base.errors import Warn
 from .adam_correction import corrects
+from .hooks import eager
 from .momentum import Mixed
 
 _LINEAR = (torch.optim.SGD, torch.optim.ASGD)
@@ -51,8 +52,8 @@ class Smoothing:
         self._lent: list[torch.Tensor] = []  # parameters whose gradient is only the average
         is_for_replicas = type(optimizer).__module__ == "gossipgrad.optim"
         if not (isinstance(optimizer, (*_LINEAR, torch.optim.LBFGS)) or is_for_replicas):
-            optimizer.register_step_pre_hook(self._before_step)
-            optimizer.register_step_post_hook(self._after_step)
+            optimizer.register_step_pre_hook(eager(self._before_step))
+            optimizer.register_step_post_hook(eager(self._after_step))
 
     def begin_step(self, workers: float, mixed: Mixed | None) -> None:
         """`mixed` is None if the step has no fresh partners."""
@@ -62,7 +63,7 @@ class Smoothing:
 
     def _before_step(self, optimizer: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
         # With `found_inf`, a GradScaler leaves it to the optimizer to skip gradients that are not finite.
-        if torch.compiler.is_compiling() or self.workers == 1 or self._searches or hasattr(optimizer, "found_inf"):
+        if self.workers == 1 or self._searches or hasattr(optimizer, "found_inf"):
             return None
         closure: Callable[[], Any] | None = next(iter(args[1:]), kwargs.get("closure"))
         if not callable(closure):
@@ -84,7 +85,7 @@ class Smoothing:
         if self._steps == _ROWS_STEP and self._mixed in (None, Mixed.NOTHING):
             self._look_at_rows(optimizer)
         weights = []
-        for group in (group for group in optimizer.param_groups if not group.get("capturable")):
+        for group in optimizer.param_groups:
             takes_all = not corrects(optimizer, group)
             weights += [weight for weight in group["params"] if self._takes(weight, takes_all)]
         if weights:

@@ -8,11 +8,13 @@ the same requests. docs/design.md#hiding-the-exchange has the reasons.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import torch
 
+from .._optim.held_back_mix import HeldBackMix, weights_of
+from .._optim.hooks import eager, register_first_post_hook
 from .._optim.missed_updates import MissedUpdates
 from .._protocol.messages import Message, Request
 from .._replica.training_checks import Sample
@@ -42,13 +44,14 @@ class Mixing:
         self._is_open = self._is_fresh = self._needs_moments = self.has_mixed = False
         self._depth = 0  # of calls of step(), which a wrapper nests
         self._updates = 0
+        self._stepped: list[Any] = []  # the optimizers of the present step
+        self._held_back = HeldBackMix()
 
     def watch(self, optimizer: Any) -> None:
         """Call before the corrections hook into the optimizer, since they read the moments."""
         if hasattr(optimizer, "_optimizer_step_post_hooks"):  # A wrapper may not have initialised its base.
-            optimizer.register_step_pre_hook(self._before_step)
-            hook = optimizer.register_step_post_hook(self._after_step)
-            hook.hooks_dict_ref().move_to_end(hook.id, last=False)  # The script's own may clamp or copy the weights.
+            optimizer.register_step_pre_hook(eager(self._before_step))
+            register_first_post_hook(optimizer, self._after_step)  # The script's own may clamp or copy the weights.
 
     def begin_step(self, keys: Message) -> bool:
         """Returns whether the step mixes on request."""
@@ -61,7 +64,7 @@ class Mixing:
         return self._is_open
 
     def end_step(self) -> None:
-        """Mixes after an update that ran no hook, as a compiled one. A skipped step leaves the weights alone."""
+        """Mixes after an update that ran no hook, as in a CUDA graph. A skipped step leaves the weights alone."""
         if self._updates:
             self._counts.append(self._updates)
         elif self._is_open and self._at_start is not None:
@@ -82,11 +85,11 @@ class Mixing:
         """Makes no more requests until the next step."""
         self._is_open = self._needs_moments = False
         self._updates = 0
+        self._stepped.clear()
+        self._held_back.drop()
         self._missed.after_update()
 
     def _before_step(self, optimizer: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
-        if torch.compiler.is_compiling():
-            return None
         self._state.momentum.note_update()
         self._has_seen_update = True
         self._depth += 1
@@ -113,22 +116,31 @@ class Mixing:
             self._missed.hear(self._request({"op": "mix", "what": "moments"}).get("notes", ""))
         self._missed.before_update(optimizer)
 
-    def _after_step(self, *_: object) -> None:
-        if torch.compiler.is_compiling():
-            return
+    def _after_step(self, optimizer: Any, *_: object) -> None:
         self._depth -= 1
         if self._depth > 0:
             return
         self._missed.after_update()
         self._updates += 1
+        self._stepped.append(optimizer)
+        self._held_back.release(optimizer)
         if self._is_open and self._updates >= min(self._counts):
-            self._mix_weights()
+            self._mix_weights(self._waiting_weights())
 
-    def _mix_weights(self) -> None:
+    def _waiting_weights(self) -> list[torch.Tensor]:
+        """Returns the weights of the optimizers that have not stepped yet, unless those keep copies of them."""
+        replica = self._state.replica
+        waiting = [each for each in replica.model.optimizers if each not in self._stepped]
+        if not waiting or replica.copies.iterate_keys or replica.copies.masters():
+            return []
+        updated = {id(weight) for optimizer in self._stepped for weight in weights_of(optimizer)}
+        return [weight for optimizer in waiting for weight in weights_of(optimizer) if id(weight) not in updated]
+
+    def _mix_weights(self, waiting: Sequence[torch.Tensor] = ()) -> None:
         self._is_open = self._needs_moments = False
         self.has_mixed = True
         self._state.note_update()
         self._await_device()
-        with self._state.replica.mixed_in_step():
+        with self._held_back.holding(waiting), self._state.replica.mixed_in_step():
             self._request({"op": "mix", "what": "weights"})
         self._state.checks.note_mix()

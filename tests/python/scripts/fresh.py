@@ -84,6 +84,7 @@ def main():
     optimizer = OPTIMIZERS[options.optimizer](model.parameters())
     job = gossipgrad.join(wrapped, optimizer)
     forward = torch.compile(wrapped, backend="eager") if options.compile else wrapped
+    update = torch.compile(optimizer.step, backend="eager") if options.compile else optimizer.step
     updated = None
 
     def compute(rows):
@@ -106,7 +107,7 @@ def main():
                 weight.data.sub_(weight.grad, alpha=optimizer.defaults["lr"])
             continue
         if not (options.closure or (options.skip and (step, job.rank) == (5, 1))):
-            optimizer.step()
+            update()
         updated = values(model)
         if options.skip:
             assert job.gather(step) == [step] * job.size
