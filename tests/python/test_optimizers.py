@@ -87,6 +87,22 @@ def test_a_replica_moves_as_far_as_with_the_mean_gradient(make, is_used):
     assert distance(make, 1, 1, is_used) < 0.6 * ddp
 
 
+def test_rare_rows_of_a_sparse_table_move_as_far_as_with_the_mean_gradient():
+    def movement(replicas, batch):
+        torch.manual_seed(0)
+        table = torch.nn.Embedding.from_pretrained(torch.zeros(400, 4), freeze=False, sparse=True)
+        Smoothing(optimizer := torch.optim.SparseAdam(table.parameters()), pytest.fail).workers = replicas
+        for _ in range(300):
+            optimizer.zero_grad()
+            table(torch.randint(400, [8 * batch])).mean().backward()
+            optimizer.step()
+        return table.weight.mean().item()
+
+    ddp = movement(1, 8)
+    assert movement(8, 1) == pytest.approx(ddp, rel=0.2)
+    assert movement(1, 1) / ddp < 0.4
+
+
 def test_a_nan_does_not_stay_in_the_average_of_the_gradients():
     weight = torch.nn.Parameter(torch.ones(2))
     Smoothing(optimizer := torch.optim.Rprop([weight]), pytest.fail).workers = 4

@@ -8,6 +8,7 @@ the same expectation, the same noise, and a gradient for a rarely used parameter
 from __future__ import annotations
 
 import math
+from collections import deque
 from collections.abc import Callable
 from typing import Any
 
@@ -49,6 +50,7 @@ class Smoothing:
         self._used_at: dict[torch.Tensor, int] = {}
         self._rare: set[torch.Tensor] = set()  # have had steps without a gradient
         self._pauses: set[int] = set()
+        self._windows: dict[torch.Tensor, deque[torch.Tensor]] = {}  # the last p sparse gradients
         self._lent: list[torch.Tensor] = []  # parameters whose gradient is only the average
         is_for_replicas = type(optimizer).__module__ == "gossipgrad.optim"
         if not (isinstance(optimizer, (*_LINEAR, torch.optim.LBFGS)) or is_for_replicas):
@@ -117,13 +119,24 @@ class Smoothing:
         ):
             weight.grad = torch.zeros_like(weight)
             self._lent.append(weight)
-        if weight.grad is not None and weight.grad.is_sparse and self._mixed is Mixed.AVERAGE:
-            weight.grad = weight.grad.to_dense()  # The average has the partners' rows too.
+        if weight.grad is not None and weight.grad.is_sparse:
+            is_mixed = self._mixed is Mixed.AVERAGE  # That average has the partners' rows too.
+            weight.grad = weight.grad.to_dense() if is_mixed else self._mean_of_window(weight, weight.grad)
         if weight.grad is None or weight.grad.layout != torch.strided or not (always or is_rare):
             return False
         if weight not in self.averages:
             self.averages[weight] = torch.zeros_like(shard(weight.grad), dtype=self._dtype)
         return True
+
+    def _mean_of_window(self, weight: torch.Tensor, gradient: torch.Tensor) -> torch.Tensor:
+        """Returns the mean of the last p sparse gradients, which has each row as often as DDP's gradient has it."""
+        window = self._windows.setdefault(weight, deque())
+        window.append(gradient.coalesce().nan_to_num(0.0, 0.0, 0.0))
+        while len(window) > self.workers:
+            window.popleft()
+        indices = torch.cat([each.indices() for each in window], dim=1)
+        values = torch.cat([each.values() for each in window]) / len(window)
+        return torch.sparse_coo_tensor(indices, values, weight.shape, check_invariants=False)
 
     def _after_step(self, *_: object) -> None:
         while self._lent:
@@ -131,9 +144,10 @@ class Smoothing:
 
     def _look_at_rows(self, optimizer: Any) -> None:
         gradients = [shard(w.grad) for group in optimizer.param_groups for w in group["params"] if w.grad is not None]
-        tables = [g for g in gradients if g.is_sparse or (g.dim() == 2 and 0 < g.any(1).float().mean() < _FEW_ROWS)]
+        matrices = [g for g in gradients if g.dim() == 2 and not g.is_sparse]
+        tables = [g for g in matrices if 0 < g.any(1).float().mean() < _FEW_ROWS]
         if sum(g.numel() for g in tables) > _MOST_WEIGHTS * sum(g.numel() for g in gradients):
             self._warn(
                 f"{type(optimizer).__name__} mostly trains embedding rows that few batches use, and those learn more "
-                "slowly than under DDP. To avoid that, set exchange.algorithm to allreduce, with sparse=False"
+                "slowly than under DDP. To avoid that, set exchange.algorithm to allreduce"
             )
