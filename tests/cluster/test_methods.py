@@ -63,8 +63,9 @@ class FreshPartners(ClusterTest):
             arguments = [argument for pair in pairs for argument in ("--set", pair)]
             return self.result("-f", self.job(samples=1024, epochs=2), "--workers", 2, *arguments, *LOCK_STEP)["sent_bytes_per_step"]
 
-        # Each checkpoint begins with a rendezvous.
-        self.assertEqual(sent(), sent(f"checkpoint.folder={self.folder / 'saves'}", "checkpoint.every_epochs=1"))
+        # Each checkpoint begins with a rendezvous. A view chooses the widths of the weights anew.
+        with_views = sent(f"checkpoint.folder={self.folder / 'saves'}", "checkpoint.every_epochs=1")
+        self.assertAlmostEqual(with_views / sent(), 1, delta=0.02)
 
     def test_the_result_names_the_defaults_that_ran(self):
         result = self.result("-f", self.job(samples=512, epochs=1), "--workers", 8, "--set", "exchange.tune=auto", *LOCK_STEP)
