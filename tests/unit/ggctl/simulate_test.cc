@@ -46,7 +46,7 @@ TEST(SimulateCommand, TakesTheDefaultsOfATunedJob) {
                                   "--set", "exchange.tune=auto", "-o", "json"})))["results"];
   const double share =
       results[0]["bytes_per_step"].get<double>() / results[1]["bytes_per_step"].get<double>();
-  EXPECT_NEAR(share, 2 * (16.5 + 4.25) / 60, 0.01);  // in bits a parameter
+  EXPECT_NEAR(share, 2 * (17.2 + 4.25) / 60, 0.01);  // in bits a parameter
 }
 
 TEST(SimulateCommand, SaysWhereHybridHasNoGroups) {

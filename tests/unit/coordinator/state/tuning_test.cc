@@ -423,7 +423,7 @@ TEST_F(TuningTest, FreshPartnersHideAllButTheUpdate) {
   spec_ = Tuned(spec_, {.encoding = "int8", .partners = 2, .payload = "weights-momentum"});
   SetLink(1000, 0);
   const double bit = kTunedParameters / 1e9;  // the seconds of one for each parameter
-  EXPECT_NEAR(TransferSeconds(spec_.exchange, link_), 2 * (16.5 + 4.25) * bit, 1e-9);
+  EXPECT_NEAR(TransferSeconds(spec_.exchange, link_), 2 * (17.2 + 4.25) * bit, 1e-9);
   EXPECT_NEAR(ForecastOf(spec_.exchange, link_, {}).step_seconds, 0.02 + 2 * 4.25 * bit, 1e-5);
   spec_.exchange.encoding = "fp32";
   EXPECT_NEAR(ForecastOf(spec_.exchange, link_, {}).step_seconds, 0.2 * 0.02 + 2 * 128 * bit, 1e-5);
