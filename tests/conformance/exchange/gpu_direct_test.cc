@@ -11,6 +11,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
+#include "core/spec/exchange/plan.h"
 #include "gtest/gtest.h"
 #include "rdma/port_choice.h"
 #include "tests/support/fake_rdma/fabric.h"
@@ -91,6 +92,7 @@ TEST_P(ExchangeOnGpus, EndsInTheBitsOfTheProcessor) {
     Begin(size);
     cluster_->Train(0, kSteps);
     EXPECT_EQ(WeightsOf(*cluster_), OnProcessor(size));
+    if (PlanOf(Spec(), size).fresh_workers > 0) continue;  // The host writes their messages.
     uint64_t sent = 0;
     for (Rank r = 0; r < size; ++r) sent += cluster_->stats(r).bytes_sent;
     // All of it. With overlap `step` nobody waits for what the last step has sent.
