@@ -87,7 +87,7 @@ class ScriptWorkload final : public Workload {
                                                    : StableHash(spec.script.archive.empty()
                                                                     ? resumed
                                                                     : spec.checkpoint.resume_job))},
-         {"algorithm", spec.exchange.algorithm},
+         {"gossips", exchange_.may_stream || exchange_.grouped},
          {"identical_replicas", exchange_.identical_replicas},
          {"sync", exchange_.payload == Payload::kGradients ? "gradients" : "none"}}));
     GG_RETURN_IF_ERROR(AwaitOpen());

@@ -100,7 +100,7 @@ class Hello(TypedDict, total=False):
     rank: int
     size: int
     view: int
-    algorithm: str
+    gossips: bool
     seed: int
     use_seed: bool
     joins: bool

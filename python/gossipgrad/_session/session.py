@@ -214,7 +214,7 @@ class Session:
         self.state.watch()
         if gradients:
             self.updates.gradients = Gradients(replica, memory, opened.keys, self._send_gradients)
-        elif self.worker.hello.get("algorithm") == "gossip-grad":
+        elif self.worker.hello.get("gossips"):
             momentum, calls = self.state.momentum, self.worker.calls
             self.updates.mixing = Mixing(
                 self.state, lambda keys: self.worker.request(keys, "ok").keys, calls.await_device
