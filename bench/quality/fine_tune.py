@@ -73,7 +73,7 @@ def compare(bin_dir: Path, directory: Path) -> str:
         command = [*launcher, __file__, "--worker", library, str(directory / library)]
         outputs[library] = subprocess.check_output(command, timeout=TIMEOUT_SECONDS)
     ddp, job = (torch.load(directory / library) for library in launchers)
-    bits = 8 * json.loads(outputs["job"])["status"]["result"]["sent_bytes_per_step"] / len(job["moved"])
+    bits = 8 * json.loads(outputs["job"])["sent_bytes_per_step"] / len(job["moved"])
     ratio = job["moved"].norm() / ddp["moved"].norm()
     cosine = torch.cosine_similarity(job["moved"].double(), ddp["moved"].double(), 0)
     return "\n".join(
