@@ -34,9 +34,12 @@ def run_job(running: testbed.Testbed, command: list[str], workers: int, kind: st
     job = running.directory / "job.yaml"
     job.write_text(json.dumps({**head, "spec": spec}))
     settings = {"exchange.bucket_bytes": hiding_script.BUCKET_BYTES, "exchange.deadline_seconds": 60}
+    settings["exchange.adaptive_deadline"] = False  # On shared cores, workers must not pass for stragglers.
     status, reason = running.run(job, settings, TIMEOUT_SECONDS)
-    if status is None or int(status["result"]["skipped_exchanges"]):
-        raise cluster.Broken(f"{kind}: {reason or 'the job has skipped exchanges'}")
+    if status is None:
+        raise cluster.Broken(f"{kind}: {reason}")
+    if skipped := int(status["result"]["skipped_exchanges"]):
+        raise cluster.Broken(f"{kind}: the job has skipped {skipped} exchanges, with {status.get('tuning')}")
     return 8 * float(status["result"]["sent_bytes_per_step"]) / PARAMETERS
 
 
