@@ -34,7 +34,10 @@ def run_job(running: testbed.Testbed, command: list[str], workers: int, kind: st
     job = running.directory / "job.yaml"
     job.write_text(json.dumps({**head, "spec": spec}))
     settings = {"exchange.bucket_bytes": hiding_script.BUCKET_BYTES, "exchange.deadline_seconds": 60}
-    settings["exchange.adaptive_deadline"] = False  # On shared cores, workers must not pass for stragglers.
+    # The defaults with which a job begins. On this link, the tuner could go on to another algorithm.
+    fresh = {"tune": "none", "payload": "weights-momentum", "encoding": "int8", "overlap": "layerwise"}
+    settings |= {f"exchange.{field}": value for field, value in fresh.items()}
+    settings |= {"exchange.partners": 2 if workers > 4 else 1, "exchange.adaptive_deadline": "false"}
     status, reason = running.run(job, settings, TIMEOUT_SECONDS)
     if status is None:
         raise cluster.Broken(f"{kind}: {reason}")
