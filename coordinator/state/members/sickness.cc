@@ -43,11 +43,13 @@ std::string DescribeDivergence(const Job& job, Rank rank) {
 
 std::vector<Event> SignsOfSickness(const Job& job, Rank rank, const input::WorkerIncident& in,
                                    absl::Time now) {
+  // A later view may have replaced the model. If it has not, the workers find the fault again.
+  if (in.about.view != job.view) return {};
   if (in.kind() == IncidentKind::kDiverged) {
     return {event::MemberSickened{job.id, rank, now, in.detail, ""}};
   }
   const Rank partner = RankOf(job, in.partner);
-  if (in.kind() != IncidentKind::kQuarantine || partner < 0 || in.about.view != job.view) return {};
+  if (in.kind() != IncidentKind::kQuarantine || partner < 0) return {};
   return {event::MemberSickened{job.id, partner, now, "", in.from.worker_id}};
 }
 
