@@ -60,7 +60,18 @@ def test_a_mixed_first_moment_soon_stands_for_the_gradient():
         optimizer.step()
         optimizer.state[weight]["exp_avg"].zero_()  # The mean of many workers' noise.
     ddp = (1 - 0.999**40) / 16
-    assert optimizer.state[weight]["exp_avg_sq"].mean() < 1.6 * ddp
+    assert optimizer.state[weight]["exp_avg_sq"].mean() == pytest.approx(ddp, rel=0.05)
+
+
+@pytest.mark.parametrize("is_resumed", [False, True])
+def test_a_gradient_without_noise_has_the_second_moment_of_ddp(is_resumed):
+    weight = torch.nn.Parameter(torch.zeros(4))
+    optimizer = torch.optim.Adam([weight])
+    moves(weight, optimizer, torch.ones(3 if is_resumed else 0))
+    correction = SecondMoment(optimizer)
+    correction.workers, correction.is_mixed = 64, True
+    moves(weight, optimizer, torch.ones(17 if is_resumed else 20))
+    assert optimizer.state[weight]["exp_avg_sq"].tolist() == pytest.approx([1 - 0.999**20] * 4, rel=1e-3)
 
 
 def test_a_fused_step_that_a_scaler_skips_leaves_the_moments_alone():

@@ -55,6 +55,7 @@ class SecondMoment:
         self._settings: list[tuple[dict[str, Any], dict[str, Any]]] = []  # groups, with the script's own values
         self._scaled: list[tuple[list[torch.Tensor], Any]] = []  # second moments, with their factor
         self._filled: set[torch.Tensor] = set()  # step counts that need not be read again: that may wait for a GPU
+        self._reached: dict[int, float] = {}  # by group: its highest scale so far, if its first step was seen here
         if type(optimizer) in ADAMS:
             _migrate(optimizer)
             optimizer.register_load_state_dict_post_hook(self._after_load)
@@ -64,6 +65,7 @@ class SecondMoment:
 
     def _after_load(self, optimizer: Any) -> None:
         self._filled.clear()
+        self._reached.clear()
         _migrate(optimizer)
 
     def _before_step(self, optimizer: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
@@ -82,6 +84,8 @@ class SecondMoment:
         beta1, beta2 = map(float, group["betas"])
         stepping = [weight for weight in group["params"] if weight.grad is not None]
         weights = [weight for weight in stepping if optimizer.state.get(weight)]
+        if not any(optimizer.state.get(weight) for weight in group["params"]):
+            self._reached[id(group)] = 1
         if not (weights and beta1 and beta2):
             return
         # A new first moment says nothing of the gradient yet, so the scale grows as that fills. A weight without
@@ -90,7 +94,8 @@ class SecondMoment:
         fills = dict.fromkeys(weights, 1.0)  # What each first moment is divided by, to stand for the gradient.
         young = [weight for weight in weights if optimizer.state[weight]["step"] not in self._filled]
         counts = [optimizer.state[weight]["step"] for weight in young]
-        for weight, count, steps in zip(young, counts, torch.stack(counts).tolist() if counts else ()):
+        ages = dict(zip(young, torch.stack(counts).tolist() if counts else ()))
+        for (weight, steps), count in zip(ages.items(), counts):
             empty = beta1**steps
             if self.is_mixed:  # It has little noise, so only the newest gradient's share in it bounds the scale.
                 fills[weight] = 1 - min(empty, beta1)
@@ -99,30 +104,37 @@ class SecondMoment:
                 scale = 1 / empty
             if empty * max(_FILLED_WORKERS, self.workers) <= 1:
                 self._filled.add(count)
+        # What the first steps have collected at a lower scale has too much noise, which would slow a thousand later
+        # steps. So when the scale grows, it is restated at the new one.
+        past = scale
+        if self.is_mixed and len(young) == len(weights) and self._reached.get(id(group), scale) < scale:
+            past = self._reached[id(group)]
+            self._reached[id(group)] = scale
         batches: dict[object, dict[torch.Tensor, float]] = {}  # CUDA fuses only tensors of one type and device.
         for weight, fill in fills.items():
-            batches.setdefault((weight.dtype, weight.device), {})[weight] = fill
-        for batch in batches.values():
-            self._scale_moments(optimizer, batch, scale, beta2)
+            share = (scale - 1) * (1 - beta2) / beta2 + (scale - past) * (1 - beta2 ** ages.get(weight, 0))
+            batches.setdefault((weight.dtype, weight.device), {})[weight] = share / fill**2
+        for shares in batches.values():
+            self._scale_moments(optimizer, shares, past, scale)
         self._settings.append((group, {key: group[key] for key in ("lr", "eps", "weight_decay")}))
         root = math.sqrt(scale)
         group.update(lr=group["lr"] * root, eps=group["eps"] * root)
         if group.get("decoupled_weight_decay", isinstance(optimizer, torch.optim.AdamW)):
             group["weight_decay"] = group["weight_decay"] / root
 
-    def _scale_moments(self, optimizer: Any, fills: dict[torch.Tensor, float], scale: float, beta2: float) -> None:
-        states = [optimizer.state[weight] for weight in fills]
+    def _scale_moments(self, optimizer: Any, shares: dict[torch.Tensor, float], past: float, scale: float) -> None:
+        """Multiplies the second moments by `past`, and adds these shares of the first moments' squares."""
+        states = [optimizer.state[weight] for weight in shares]
         moments = [shard(state[key]) for state in states for key in _SECOND_MOMENTS if key in state]
-        factor: Any = scale
+        factors: list[Any] = [past, scale]
         found_inf = getattr(optimizer, "found_inf", None)
         if isinstance(found_inf, torch.Tensor) and torch.finfo(moments[0].dtype).max > _SKIPPED_SCALE:
-            factor = torch.where(found_inf.any(), _SKIPPED_SCALE, scale).to(moments[0])
-        torch._foreach_mul_(moments, factor)
-        self._scaled.append((moments, factor))
+            factors = [torch.where(found_inf.any(), _SKIPPED_SCALE, factor).to(moments[0]) for factor in factors]
+        torch._foreach_mul_(moments, factors[0])
+        self._scaled.append((moments, factors[1]))
         first = [shard(state["exp_avg"]) for state in states]
         second = [shard(state["exp_avg_sq"]) for state in states]
-        share = (scale - 1) * (1 - beta2) / beta2
-        torch._foreach_addcmul_(second, first, first, [share / fill**2 for fill in fills.values()])
+        torch._foreach_addcmul_(second, first, first, list(shares.values()))
 
     def _restore(self, *_: object) -> None:
         while self._settings:
