@@ -20,7 +20,16 @@ import testbed  # noqa: E402
 from harness import cluster, net, processes  # noqa: E402
 
 PARAMETERS = hiding_script.LAYERS * hiding_script.WIDTH**2
-NAMES = {"plain": "GossipGraD", "compiled": "GossipGraD, compiled", "fsdp": "GossipGraD, FSDP", "ddp": "DDP, fp16 hook"}
+NAMES = {
+    "plain": "Fresh partners",
+    "compiled": "Fresh partners, compiled",
+    "fsdp": "Fresh partners, FSDP",
+    "tuned": "The tuner's choice",
+    "ddp": "DDP, fp16 hook",
+    "ddp-one-bucket": "DDP, fp16 hook, one bucket",
+}
+# The defaults with which a job begins. On this link, the tuner goes on to another algorithm.
+FRESH = {"tune": "none", "payload": "weights-momentum", "encoding": "int8", "overlap": "layerwise"}
 TIMEOUT_SECONDS = 600
 DDP_PORT = 29500  # Every port is free in a namespace of our own.
 ENVIRONMENT = {"PYTHONPATH": str(ROOT / "python"), "OMP_NUM_THREADS": "1"}
@@ -33,16 +42,16 @@ def run_job(running: testbed.Testbed, command: list[str], workers: int, kind: st
     head = {"apiVersion": "gossipgrad.dev/v1", "kind": "TrainingJob", "metadata": {"name": "hiding"}}
     job = running.directory / "job.yaml"
     job.write_text(json.dumps({**head, "spec": spec}))
-    settings = {"exchange.bucket_bytes": hiding_script.BUCKET_BYTES, "exchange.deadline_seconds": 60}
-    # The defaults with which a job begins. On this link, the tuner could go on to another algorithm.
-    fresh = {"tune": "none", "payload": "weights-momentum", "encoding": "int8", "overlap": "layerwise"}
-    settings |= {f"exchange.{field}": value for field, value in fresh.items()}
-    settings |= {"exchange.partners": 2 if workers > 4 else 1, "exchange.adaptive_deadline": "false"}
+    exchange: dict[str, object] = {"bucket_bytes": hiding_script.BUCKET_BYTES}
+    if kind != "tuned":
+        exchange |= {**FRESH, "partners": 2 if workers > 4 else 1, "adaptive_deadline": "false", "deadline_seconds": 60}
+    settings = {f"exchange.{field}": value for field, value in exchange.items()}
     status, reason = running.run(job, settings, TIMEOUT_SECONDS)
     if status is None:
         raise cluster.Broken(f"{kind}: {reason}")
-    if skipped := int(status["result"]["skipped_exchanges"]):
-        raise cluster.Broken(f"{kind}: the job has skipped {skipped} exchanges, with {status.get('tuning')}")
+    # The step in which the tuner changes the view gives up its messages.
+    if kind != "tuned" and (skipped := int(status["result"]["skipped_exchanges"])):
+        raise cluster.Broken(f"{kind}: the job has skipped {skipped} exchanges")
     return 8 * float(status["result"]["sent_bytes_per_step"]) / PARAMETERS
 
 
@@ -72,7 +81,7 @@ def measure(args: argparse.Namespace) -> str:
             result = running.directory / "result"
             for kind in args.kinds:
                 command = [sys.executable, hiding_script.__file__, str(result), str(args.step_seconds), kind]
-                if kind == "ddp":
+                if kind.startswith("ddp"):
                     bits = run_ddp(running, command, args.workers)
                 else:
                     bits = run_job(running, command, args.workers, kind)

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Trains a model whose layers sleep as if a GPU computed: hiding_script.py RESULT_FILE STEP_SECONDS KIND
 
-KIND is plain, compiled or fsdp in a job, or ddp under torch's variables. Rank 0 writes the mean time of the last
-steps, over the time of a step before it has joined the others.
+KIND is plain, compiled, fsdp or tuned in a job, or ddp or ddp-one-bucket under torch's variables. Rank 0 writes the
+mean time of the last steps, over the time of a step before it has joined the others.
 """
 
 import functools
@@ -23,7 +23,7 @@ from torch.distributed.fsdp import fully_shard
 import gossipgrad
 
 LAYERS, WIDTH = 8, 256
-STEPS, TIMED_STEPS = 8, 5
+STEPS, TUNED_STEPS, TIMED_STEPS = 8, 16, 5
 BUCKET_BYTES = 256 << 10  # One layer. A large model has many buckets too.
 
 
@@ -51,7 +51,7 @@ def main(result: Path, step_seconds: float, kind: str) -> None:
     model = nn.Sequential(*(nn.Linear(WIDTH, WIDTH, bias=False) for _ in range(LAYERS)))
     for layer in model:
         layer.register_forward_hook(compiler.disable(functools.partial(pad, step_seconds / LAYERS)))
-    if kind in ("fsdp", "ddp"):
+    if "ddp" in kind or kind == "fsdp":
         dist.init_process_group("gloo")
     for module in (*model, model) if kind == "fsdp" else ():
         fully_shard(module, mesh=init_device_mesh("cpu", (dist.get_world_size(),)))
@@ -59,13 +59,15 @@ def main(result: Path, step_seconds: float, kind: str) -> None:
     optimizer = torch.optim.AdamW(model.parameters(), 1e-3)
     alone = min(step_times(forward, optimizer, range(2)))
 
-    if kind == "ddp":
-        wrapped = nn.parallel.DistributedDataParallel(model, bucket_cap_mb=BUCKET_BYTES / 2**20)
+    if "ddp" in kind:
+        bucket_bytes = BUCKET_BYTES * (1 if kind == "ddp" else LAYERS)
+        wrapped = nn.parallel.DistributedDataParallel(model, bucket_cap_mb=bucket_bytes / 2**20)
         wrapped.register_comm_hook(None, fp16_compress_hook)
         times, is_writer = step_times(wrapped, optimizer, range(STEPS)), dist.get_rank() == 0
     else:
         job = gossipgrad.join(model, optimizer)
-        times, is_writer = step_times(forward, optimizer, job.steps(STEPS, epochs=1)), job.is_writer
+        steps = job.steps(TUNED_STEPS if kind == "tuned" else STEPS, epochs=1)
+        times, is_writer = step_times(forward, optimizer, steps), job.is_writer
         job.finish()
     if is_writer:
         result.write_text(str(statistics.mean(times[-TIMED_STEPS:]) / alone))
