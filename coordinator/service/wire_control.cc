@@ -28,7 +28,7 @@ namespace v1 = gossipgrad::v1;
   X(skipped_exchanges) X(partner_distance) X(completing) X(ring_wait_ratio) \
   X(step_seconds) X(step_data_seconds) X(step_wait_seconds) X(staleness_steps) \
   X(measured_steps) X(link_bytes_per_second) X(link_round_trip_seconds) X(ring_bytes_per_step) \
-  X(step_uncontended_seconds) X(evaluation_ratio) X(signs_seconds)
+  X(step_uncontended_seconds) X(evaluation_ratio) X(signs_seconds) X(has_rare_rows)
 #define GG_REGISTER_FIELDS(X)                                                            \
   X(worker_id) X(incarnation) X(software_version) X(host) X(pid) X(address) X(transport) \
   X(device) X(cpu_threads) X(rdma) X(runs_scripts) X(takes_tuning) X(takes_signs) \

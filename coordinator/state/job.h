@@ -147,6 +147,7 @@ struct ProgressReport {
   double step_uncontended_seconds = 0;  // step_seconds without waiting for a free core
   double evaluation_ratio = 0;
   double signs_seconds = 0;
+  bool has_rare_rows = false;
   friend bool operator==(const ProgressReport&, const ProgressReport&) = default;
 };
 

@@ -18,6 +18,7 @@ from test_cluster import local_run
 import gossipgrad
 from gossipgrad._base import safetensors
 from gossipgrad._optim.adam_correction import SecondMoment
+from gossipgrad._optim.rare_rows import RareRows
 from gossipgrad._optim.smoothing import Smoothing
 from gossipgrad._protocol.group import Group
 from gossipgrad._replica.model import Model, Overrides
@@ -120,6 +121,29 @@ def test_rarely_used_rows_are_named_once():
         table(torch.tensor(step)).sum().backward()
         optimizer.step()
     assert ["allreduce" in line for line in said] == [True]
+
+
+@pytest.mark.parametrize(
+    ("rows", "kind", "head_begins_at_zero", "are_many"),
+    [
+        (1000, torch.optim.Adam, False, True),
+        (1000, torch.optim.RMSprop, True, True),
+        (1000, torch.optim.SGD, False, False),
+        (20, torch.optim.Adam, False, False),
+        (20, torch.optim.Adam, True, False),
+    ],
+)
+def test_a_large_table_under_an_adaptive_optimizer_has_rare_rows(rows, kind, head_begins_at_zero, are_many):
+    model = torch.nn.Sequential(torch.nn.Embedding(rows, 8), torch.nn.Linear(8, 64), torch.nn.Linear(64, 8))
+    if head_begins_at_zero:
+        torch.nn.init.zeros_(model[2].weight)
+    rare_rows = RareRows()
+    rare_rows.watch(optimizer := kind(model.parameters(), 1e-3))
+    for step in range(2):
+        optimizer.zero_grad()
+        model(torch.tensor([step])).sum().backward()
+        optimizer.step()
+    assert rare_rows.are_many == are_many
 
 
 def test_an_iterate_gets_the_mean_distance_from_the_weights():

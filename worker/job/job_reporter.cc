@@ -83,6 +83,7 @@ void JobReporter::OnProgress(const TrainProgress& progress) {
   out.set_link_round_trip_seconds(progress.link.round_trip_seconds);
   out.set_ring_bytes_per_step(progress.ring_bytes_per_step);
   out.set_signs_seconds(progress.signs_seconds);
+  out.set_has_rare_rows(progress.has_rare_rows);
   out.mutable_logged()->insert(progress.logged.begin(), progress.logged.end());
   if (p_.group != nullptr) {
     std::string transport = TransportText();

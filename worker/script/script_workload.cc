@@ -260,6 +260,8 @@ class ScriptWorkload final : public Workload {
     return {HostHasRoomForSigns(*arena_, workers, kSignStateBytes), kTorchSignSeconds * values};
   }
 
+  bool HasRareRows() const override { return session_.has_rare_rows(); }
+
   ExtraState extra_state() override {
     return {.get = [this](bool with_weights) { return SaveForMember(with_weights); },
             .set = [this](const SpillFile& state) { return LoadFromMember(state); },

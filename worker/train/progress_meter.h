@@ -44,6 +44,7 @@ class ProgressMeter {
     progress_.ring_bytes_per_step = ring_bytes_per_step;
   }
   void SetSignsSeconds(double seconds) { progress_.signs_seconds = seconds; }
+  void SetHasRareRows(bool has) { progress_.has_rare_rows = has; }
   const TrainProgress& last() const { return progress_; }
 
   // `totals` are those of the run so far.

@@ -54,6 +54,7 @@ struct TrainProgress {
   double step_uncontended_seconds = 0;            // as gossipgrad.v1.Progress
   double evaluation_ratio = 0;                    // likewise
   double signs_seconds = 0;                       // likewise
+  bool has_rare_rows = false;                     // likewise
 };
 
 struct EpochSummary {

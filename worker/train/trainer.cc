@@ -386,6 +386,7 @@ void Trainer::ProbeLink(double ring_bytes) {
                        phases_.wall() % kAdviceInterval < kAdviceProbeTime;
   probe_->Poll(IsTunable(view_.spec) ? waits || follows : waits && advises);
   meter_.SetLink(probe_->estimate(), ring_bytes);
+  meter_.SetHasRareRows(c_.workload->HasRareRows());
   if (IsTunable(view_.spec) && (numbers_.done() - 1) % kMemorySteps == 0) {
     Workload& workload = *c_.workload;
     const Workload::SignsCost cost = workload.CostOfSigns(view_.size);

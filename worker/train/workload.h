@@ -190,6 +190,9 @@ class Workload {
   // What a joining worker needs beside the arena.
   virtual ExtraState extra_state() { return {}; }
 
+  // As gossipgrad.v1.Progress.
+  virtual bool HasRareRows() const { return false; }
+
   // For sign-mean. The trainer makes the replica when a view needs it, and drops it when one does not.
   virtual absl::StatusOr<std::unique_ptr<SignReplica>> MakeSignReplica() {
     return MakeHostSignReplica(device(), arena());

@@ -265,11 +265,15 @@ std::vector<ViewTuning> Candidates(const JobSpec& spec, const LinkFacts& link) {
   return all;
 }
 
-// Whether `tuning` rounds a script's weights without regard to its updates. Small updates then
-// drown, at a price that depends on the script.
-bool RoundsWeights(const JobSpec& spec, const LinkFacts& link, const ViewTuning& tuning) {
-  return spec.runs_script() && !tuning.exchange.encoding.empty() &&
-         PlanOf(WithSettings(spec.exchange, link, tuning.exchange)).fresh_workers == 0;
+// Says why `tuning` has a price that depends on the script, or returns an empty text.
+absl::string_view UnpricedRisk(const JobSpec& spec, const LinkFacts& link,
+                               const ViewTuning& tuning) {
+  const auto is_fresh = [&](const ExchangeTuning& settings) {
+    return PlanOf(WithSettings(spec.exchange, link, settings)).fresh_workers > 0;
+  };
+  if (!spec.runs_script() || is_fresh(tuning.exchange)) return "";
+  if (link.has_rare_rows && is_fresh({})) return "the model's rarely used rows learn too slowly";
+  return tuning.exchange.encoding.empty() ? "" : "the rounded weights drown small updates";
 }
 
 bool RingIsTooCostly(const JobSpec& spec, const LinkFacts& link) {
@@ -327,6 +331,7 @@ std::optional<LinkFacts> MeasuredLinks(const Job& job) {
                                                    : RecentSteps(pace, kLinkWindowSeconds);
     steps.push_back(recent.own_step());
     signs.push_back(member.progress.signs_seconds);
+    link.has_rare_rows |= member.progress.has_rare_rows;
     threads.push_back(member.worker.cpu_threads);
     waits.push_back(recent.wait_seconds / recent.steps);
     link.ring_bytes_per_step = std::max(link.ring_bytes_per_step, pace.ring_bytes_per_step);
@@ -429,11 +434,11 @@ ViewTuning FitToLink(const JobSpec& spec, const LinkFacts& link) {
   double least = own_forecast.time_to_loss();
   const ExchangePlan own_plan = PlanOf(own, link.workers);
   const double max_gap = std::max(spec.exchange.max_loss_gap, LossGap(own_forecast.steps));
-  const bool may_round = spec.exchange.max_loss_gap > ExchangeSpec().max_loss_gap;
+  const bool takes_risks = spec.exchange.max_loss_gap > ExchangeSpec().max_loss_gap;
   for (const ViewTuning& tuning : Candidates(spec, link)) {
     const Forecast forecast = ForecastOf(spec.exchange, link, tuning);
     if (LossGap(forecast.steps) > max_gap) continue;
-    if (!may_round && RoundsWeights(spec, link, tuning)) continue;
+    if (!takes_risks && !UnpricedRisk(spec, link, tuning).empty()) continue;
     const ExchangePlan plan = PlanOf(
         WithSettings(spec.exchange, link, tuning.exchange, tuning.hides_latency), link.workers);
     double time = forecast.time_to_loss();
@@ -455,10 +460,10 @@ std::optional<Withheld> WithheldByLossGap(const JobSpec& spec, const LinkFacts& 
   const Forecast allowed = ForecastOf(spec.exchange, link, FitToLink(spec, link));
   if (kWithheldGain * forecast.time_to_loss() > allowed.time_to_loss()) return std::nullopt;
   constexpr double kHundredth = 0.01;
-  const bool rounds = RoundsWeights(spec, link, tuning);
+  const absl::string_view risk = UnpricedRisk(spec, link, tuning);
   const double gap = std::ceil(LossGap(forecast.steps) / kHundredth) * kHundredth;
-  return Withheld{tuning, std::max(gap, rounds ? ExchangeSpec().max_loss_gap + kHundredth : 0),
-                  rounds};
+  const double least_gap = risk.empty() ? 0 : ExchangeSpec().max_loss_gap + kHundredth;
+  return Withheld{tuning, std::max(gap, least_gap), risk};
 }
 
 bool WaitingPays(const JobSpec& spec, const LinkFacts& link) {

@@ -7,6 +7,7 @@
 
 #include <optional>
 
+#include "absl/strings/string_view.h"
 #include "coordinator/state/job.h"
 #include "core/spec/exchange/plan.h"
 
@@ -23,6 +24,7 @@ struct LinkFacts {
   int workers = 0;
   double total_steps = 0;
   bool no_wait = false;
+  bool has_rare_rows = false;    // as any member reports
   bool keeps_up = false;         // the link carries the present exchange in time
   double signs_seconds = 0;      // that sign-mean adds to a step; 0: some member cannot run it
   int owner_cpus = 1;            // Every member has so many for its answers in sign-mean.
@@ -62,8 +64,8 @@ ViewTuning FitToLink(const JobSpec& spec, const LinkFacts& link);
 // Settings that would reach a loss clearly sooner than FitToLink's, but for max_loss_gap.
 struct Withheld {
   ViewTuning tuning;
-  double max_loss_gap = 0;      // that allows them, rounded up to hundredths of a nat
-  bool rounds_weights = false;  // of a script, which has no known price
+  double max_loss_gap = 0;  // that allows them, rounded up to hundredths of a nat
+  absl::string_view risk;   // why their price may be above the estimate; static, and may be empty
 };
 std::optional<Withheld> WithheldByLossGap(const JobSpec& spec, const LinkFacts& link);
 

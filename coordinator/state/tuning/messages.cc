@@ -160,7 +160,7 @@ std::string WithheldMessage(const Job& job, const LinkFacts& link, const Withhel
       LinkText(WithSettings(job.spec.exchange, link), link),
       SettingsText(job.spec, link, withheld.tuning), faster.step_seconds * 1e3,
       ForecastOf(job.spec.exchange, link, job.tuning).step_seconds * 1e3, LossGap(faster.steps),
-      withheld.rounds_weights ? ", or more if the rounded weights drown small updates" : "",
+      withheld.risk.empty() ? "" : absl::StrCat(", or more if ", withheld.risk),
       job.spec.exchange.max_loss_gap, withheld.max_loss_gap);
 }
 

@@ -19,15 +19,15 @@ from .._base.errors import Warn
 from .adam_correction import corrects
 from .hooks import eager
 from .momentum import Mixed
+from .rare_rows import LINEAR, rare_share
 
-_LINEAR = (torch.optim.SGD, torch.optim.ASGD)
 # Parameters that a schedule turns on and off are unused on all workers at once. Chance gives pauses of many lengths.
 _MIN_PAUSE_LENGTHS = 4
 # Mixing takes the noise of older gradients out of an average, so the newest one's alone must match DDP's. That calls
 # for a share of 1 / sqrt(p); this factor makes up for the noise that mixing leaves.
 _MIXED_SHARE = 0.75
 _ROWS_STEP = 8  # at which it looks for tables with few used rows
-_FEW_ROWS, _MOST_WEIGHTS = 0.05, 0.8
+_MOST_WEIGHTS = 0.8
 
 
 class Smoothing:
@@ -53,7 +53,7 @@ class Smoothing:
         self._windows: dict[torch.Tensor, deque[torch.Tensor]] = {}  # the last p sparse gradients
         self._lent: list[torch.Tensor] = []  # parameters whose gradient is only the average
         is_for_replicas = type(optimizer).__module__ == "gossipgrad.optim"
-        if not (isinstance(optimizer, (*_LINEAR, torch.optim.LBFGS)) or is_for_replicas):
+        if not (isinstance(optimizer, (*LINEAR, torch.optim.LBFGS)) or is_for_replicas):
             optimizer.register_step_pre_hook(eager(self._before_step))
             optimizer.register_step_post_hook(eager(self._after_step))
 
@@ -143,10 +143,7 @@ class Smoothing:
             self._lent.pop().grad = None
 
     def _look_at_rows(self, optimizer: Any) -> None:
-        gradients = [shard(w.grad) for group in optimizer.param_groups for w in group["params"] if w.grad is not None]
-        matrices = [g for g in gradients if g.dim() == 2 and not g.is_sparse]
-        tables = [g for g in matrices if 0 < g.any(1).float().mean() < _FEW_ROWS]
-        if sum(g.numel() for g in tables) > _MOST_WEIGHTS * sum(g.numel() for g in gradients):
+        if rare_share(optimizer) > _MOST_WEIGHTS:
             self._warn(
                 f"{type(optimizer).__name__} mostly trains embedding rows that few batches use, and those learn more "
                 "slowly than under DDP. To avoid that, set exchange.algorithm to allreduce"

@@ -65,6 +65,7 @@ class Request(Plan, total=False):
     learning_rate: float | str
     data_seconds: float
     has_room: bool
+    has_rare_rows: bool
     leaving: bool
     notes: str
     # relay and next of an unchanged DDP program

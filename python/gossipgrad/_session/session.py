@@ -460,6 +460,8 @@ class Session:
         keys: Request = {"op": op, "logged": logged, "due": due, "learning_rate": rate, "data_seconds": seconds}
         if stepped and worker.size > 1 and next(self._steps) % _ROOM_STEPS == 0:
             keys.update(signs.room(state.replica))
+        if self.updates.rare_rows.are_many:
+            keys["has_rare_rows"] = True
         if mixing and (notes := mixing.notes()):
             keys["notes"] = notes
         if self._is_leaving:

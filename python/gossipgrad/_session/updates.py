@@ -13,6 +13,7 @@ from .._exchange.gradients import Gradients
 from .._optim.adam_correction import SecondMoment, workers_to_match
 from .._optim.later import innermost
 from .._optim.momentum import Mixed, Momentum
+from .._optim.rare_rows import RareRows
 from .._optim.smoothing import Smoothing
 from .._protocol.messages import Message
 from .._replica.model import Model
@@ -33,6 +34,7 @@ class Updates:
         self.gradients: Gradients | None = None
         self.mixing: Mixing | None = None
         self.noise = StepNoise(())
+        self.rare_rows = RareRows()
         self.accumulates = self.in_spare = self.drops = self._is_early = self._is_over = False
         # Their optimizers hold them. Each has what fresh partners mix of its optimizer.
         self._corrections = weakref.WeakKeyDictionary[Any, Mixed]()
@@ -56,6 +58,7 @@ class Updates:
             if self.mixing:
                 self._momentum.adopt(inner)
                 self.mixing.watch(inner)
+                self.rare_rows.watch(inner)
             mixed = self._momentum.mixed_for(inner)
             smoothing = Smoothing(inner, self._warn, self._momentum.averages if mixed is Mixed.AVERAGE else None)
             self._corrections.update({smoothing: mixed, SecondMoment(inner): mixed})

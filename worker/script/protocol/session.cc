@@ -204,6 +204,7 @@ absl::Status ScriptSession::TakeNumbers(const nlohmann::json& keys) {
     data_time_ = absl::Seconds(std::max(0.0, NumberOf(*seconds).value_or(0)));
   }
   if (const auto room = keys.find("has_room"); room != keys.end()) gpu_has_room_ = *room == true;
+  has_rare_rows_ |= keys.contains("has_rare_rows");
   const auto logged = keys.find("logged");
   if (logged == keys.end()) return absl::OkStatus();
   if (!logged->is_object()) return ProtocolViolation("\"logged\" is not an object");

@@ -102,6 +102,8 @@ class ScriptSession {
   absl::Duration data_time() const { return data_time_; }
   // Whether its GPU can hold the state of sign-mean. None: it trains on the CPU.
   std::optional<bool> gpu_has_room() const { return gpu_has_room_; }
+  // As gossipgrad.v1.Progress.
+  bool has_rare_rows() const { return has_rare_rows_; }
 
  private:
   absl::Status Fail(const absl::Status& why);
@@ -119,6 +121,7 @@ class ScriptSession {
   double learning_rate_ = 0;
   absl::Duration data_time_;
   std::optional<bool> gpu_has_room_;
+  bool has_rare_rows_ = false;
   std::optional<ScriptRequest> parked_;  // none while the script runs
   ScriptFrame request_;                  // the frame of that request
   absl::Time sent_at_;                   // of the last frame

@@ -79,6 +79,7 @@ class TuningTest : public testing::Test {
     in.session = w.session;
     in.info.worker_id = w.id;
     in.info.transport = "grpc";
+    in.info.runs_scripts = true;
     in.info.takes_tuning = in.info.takes_signs = takes_tuning;
     in.job_id = view > 0 ? "j" : "";
     in.view = view;
@@ -127,6 +128,7 @@ class TuningTest : public testing::Test {
     report.link_bytes_per_second = w.uplink * link_.bytes_per_second;
     report.link_round_trip_seconds = link_.round_trip_seconds;
     report.signs_seconds = w.id == lacks_memory_ ? 0 : signs_seconds_;
+    report.has_rare_rows = w.id == has_rare_rows_;
     Feed(input::WorkerProgress{From(w), About(), report});
   }
   void Train(double seconds) {
@@ -179,7 +181,7 @@ class TuningTest : public testing::Test {
   LinkFacts link_;
   double busy_wait_ = 0, signs_seconds_ = 0;
   bool has_own_cores_ = false;  // Otherwise the workers do not say how long they wait for one.
-  std::string lacks_memory_;
+  std::string lacks_memory_, has_rare_rows_;  // ids of workers
   std::vector<ModelledWorker> workers_;
   std::vector<Event> stored_;
   std::vector<command::NewView> sent_;

@@ -445,7 +445,7 @@ TEST_F(TuningTest, NoLinkMakesAScriptGiveUpItsResult) {
     const std::optional<Withheld> withheld = WithheldByLossGap(spec_, link_);
     if (!withheld.has_value()) return;
     ++withheld_count;
-    rounded_count += withheld->rounds_weights ? 1 : 0;
+    rounded_count += withheld->risk.empty() ? 0 : 1;
     JobSpec raised = spec_;
     raised.exchange.max_loss_gap = withheld->max_loss_gap;
     EXPECT_EQ(FitToLink(raised, link_), withheld->tuning);
@@ -468,6 +468,23 @@ TEST_F(TuningTest, NoLinkMakesAScriptGiveUpItsResult) {
   }
   EXPECT_GT(withheld_count, 0);
   EXPECT_GT(rounded_count, 0);
+}
+
+TEST_F(TuningTest, AScriptThatFindsRareRowsReturnsToFreshPartners) {
+  spec_.script.command = {"python", "train.py"};
+  ApplyScriptDefaults({}, &spec_);
+  signs_seconds_ = 0.001;
+  total_steps_ = 5000;
+  SetLink(80);
+  Start();
+  Train(10);
+  ASSERT_EQ(tuning().algorithm, "sign-mean");
+  has_rare_rows_ = "w2";
+  Train(20);
+  EXPECT_EQ(tuning().algorithm, "");
+  link_.defaults = DefaultTuning(spec_, 4);
+  EXPECT_EQ(PlanOf(WithSettings(spec_.exchange, link_, tuning()), 4).fresh_workers, 4);
+  EXPECT_THAT(Notes("LinkBound"), ElementsAre(HasSubstr("rarely used rows")));
 }
 
 TEST_F(TuningTest, AJobThatAsksForMomentumKeepsFreshPartners) {
