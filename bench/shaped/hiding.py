@@ -72,11 +72,12 @@ def run_ddp(running: testbed.Testbed, command: list[str], workers: int) -> float
     return 32 * (workers - 1) / workers
 
 
-def measure(args: argparse.Namespace) -> str:
-    lines = ["| method | bits sent | step against alone |", "| --- " * 3 + "|"]
+def measure(args: argparse.Namespace, link_bits: float) -> dict[str, tuple[float, float]]:
+    """Returns, for each kind, the bits that it has sent and its step against one machine's."""
+    figures = {}
     with net.ShapedNetwork(args.workers + 1) as star:
         star.set_congestion_control("cubic")
-        star.shape_all(args.bits * PARAMETERS / args.step_seconds / 1e6, least_burst=3000, queue_ms=300)
+        star.shape_all(link_bits * PARAMETERS / args.step_seconds / 1e6, least_burst=3000, queue_ms=300)
         with testbed.Testbed(star, args.bin, tls=True, runs_scripts=True) as running:
             result = running.directory / "result"
             for kind in args.kinds:
@@ -85,9 +86,18 @@ def measure(args: argparse.Namespace) -> str:
                     bits = run_ddp(running, command, args.workers)
                 else:
                     bits = run_job(running, command, args.workers, kind)
-                lines.append(f"| {NAMES[kind]} | {bits:.0f} | {float(result.read_text()):.2f} |")
-                print(lines[-1], file=sys.stderr)
-    return "\n".join(lines)
+                figures[kind] = bits, float(result.read_text())
+                print(f"{kind} at {link_bits:g} bits: {figures[kind][1]:.2f}", file=sys.stderr)
+    return figures
+
+
+def table(args: argparse.Namespace) -> str:
+    links = [measure(args, bits) for bits in args.bits]
+    rows = [["method", "bits sent", *(f"step on a link of {bits:g} bits" for bits in args.bits)]]
+    rows.append(["---"] * len(rows[0]))
+    for kind in args.kinds:
+        rows.append([NAMES[kind], f"{links[0][kind][0]:.0f}", *(f"{link[kind][1]:.2f}" for link in links)])
+    return "\n".join(f"| {' | '.join(row)} |" for row in rows)
 
 
 def main() -> int:
@@ -95,20 +105,20 @@ def main() -> int:
         prog="scripts/bench hiding", description=__doc__, formatter_class=argparse.ArgumentDefaultsHelpFormatter
     )
     parser.add_argument("--workers", type=int, default=6)
-    parser.add_argument("--bits", type=float, default=48, help="that a link carries for each parameter and step")
-    parser.add_argument("--step-seconds", type=float, default=4, help="long steps keep shared cores from counting")
+    parser.add_argument("--bits", type=float, nargs="+", default=[48, 64], help="of a link, by parameter and step")
+    parser.add_argument("--step-seconds", type=float, default=8, help="long steps keep shared cores from counting")
     parser.add_argument("--kinds", nargs="+", choices=NAMES, default=list(NAMES))
     parser.add_argument("--record", action="store_true", help="write the table to docs/benchmarks/shaped.md")
     parser.add_argument("--bin", type=pathlib.Path, default=ROOT / "build/release/bin", help=argparse.SUPPRESS)
     args = parser.parse_args()
-    if not 2 <= args.workers <= 200 or min(args.bits, args.step_seconds) <= 0:
+    if not 2 <= args.workers <= 200 or min(*args.bits, args.step_seconds) <= 0:
         parser.error("--workers must be from 2 to 200, and --bits and --step-seconds above zero")
     for stopping in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(stopping, signal.default_int_handler)  # so that namespaces and daemons are removed
     source = provenance.Source(args.bin, ROOT).entry(provenance.command_line("hiding"))
     try:
         net.check()
-        text = f"{measure(args)}\n\n{provenance.in_words([source])}"
+        text = f"{table(args)}\n\n{provenance.in_words([source])}"
     except (net.Unavailable, cluster.Broken) as error:
         print(f"error: {error}", file=sys.stderr)
         return 3 if isinstance(error, net.Unavailable) else 1
