@@ -169,7 +169,7 @@ class Worker:
             self.socket.close()
 
     def _open(self):
-        hello = {"job": "test", "seed": 1, "gossips": self.sync != "gradients"}
+        hello = {"job": "test", "seed": 1, "mixes": self.sync != "gradients"}
         hello.update(replicas=self.size, identical_replicas=self.sync == "gradients", **self.hello)
         self._send(
             "hello", version=self.version, rank=self.rank, size=self.size, view=self.view, sync=self.sync, **hello

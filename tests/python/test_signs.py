@@ -72,6 +72,11 @@ def test_a_masked_network_ends_as_under_all_reduce(tmp_path, arguments):
             assert weights[:, ::2].equal(result["first"]["0.weight"][:, ::2] * (weights[:, ::2] != 0))
 
 
+@pytest.mark.parametrize("dtype", ["float32", pytest.param("bfloat16", marks=long)])
+def test_a_clamp_after_the_update_holds_in_the_next_step(tmp_path, dtype):
+    beside_all_reduce(tmp_path, "--bound", 0.05, "--dtype", dtype)
+
+
 @long
 @pytest.mark.parametrize("device", [(), *(pytest.param([flag], marks=gpu(2)) for flag in ("--cuda", "--fused"))])
 def test_weights_that_are_clamped_above_zero_stay_positive(tmp_path, device):

@@ -162,7 +162,8 @@ class StragglerControl {
 };
 
 // Lets the owner of a replica that is one block, as a script's is, say when a step's mixes land.
-// The calls come between BeginStep and GradientReady. Only AfterUpdate changes the weights.
+// The calls come between BeginStep and GradientReady. Only AfterUpdate changes the weights,
+// except that sign-mean makes up for a missing mix in EndStep.
 class StepMixing {
  public:
   virtual ~StepMixing() = default;

@@ -80,8 +80,9 @@ class ScriptStepper final : public Stepper {
       exchange.note_bytes = kNoteBytesPerWeight * shared_.declared.weights.size();
     }
     // A mirror is copied back only between steps.
-    exchange.mixes_on_request =
-        GossipsThroughSlots(spec) && (uses_slots || !shared_.declared.mirrored);
+    const bool script_mixes = sends_signs() ? shared_.parts.all_keep_signs : uses_slots;
+    exchange.mixes_on_request = (GossipsThroughSlots(spec) || sends_signs()) &&
+                                (script_mixes || !shared_.declared.mirrored);
     if (!uses_slots && !is_coded) return MakeExchange(std::move(exchange));
     if (shared_.equal_replicas()) {
       const size_t floats = shared_.declared.scratch_offset;
@@ -204,6 +205,7 @@ class ScriptStepper final : public Stepper {
  private:
   using Place = ScriptView::Place;
 
+  bool sends_signs() const { return view_.exchange.algorithm->sends_signs; }
   bool sends_momentum() const { return view_.exchange.payload == Payload::kWeightsAndMomentum; }
 
   std::shared_ptr<fresh::Replica> FreshReplica(uint64_t seed) {
@@ -368,6 +370,7 @@ class ScriptStepper final : public Stepper {
              {"mix_steps", view_.exchange.mix_steps},
              {"matched_workers", WorkersToMatch(view_.exchange, view_.size)},
              {"mixes", shared_.mixing != nullptr},
+             {"signs", sends_signs()},
              {"fresh", view_.exchange.fresh_workers > 0 && !shared_.alone()},
              {"bucket", buckets_ == nullptr ? 0 : buckets_->bucket_floats()},
              {"deal", deals}},

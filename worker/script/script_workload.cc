@@ -87,7 +87,7 @@ class ScriptWorkload final : public Workload {
                                                    : StableHash(spec.script.archive.empty()
                                                                     ? resumed
                                                                     : spec.checkpoint.resume_job))},
-         {"gossips", exchange_.may_stream || exchange_.grouped},
+         {"mixes", exchange_.may_stream || exchange_.grouped || exchange_.algorithm->sends_signs},
          {"identical_replicas", exchange_.identical_replicas},
          {"sync", exchange_.payload == Payload::kGradients ? "gradients" : "none"}}));
     GG_RETURN_IF_ERROR(AwaitOpen());
@@ -205,6 +205,7 @@ class ScriptWorkload final : public Workload {
          .arena = arena_.get(),
          .replica = replica_.get(),
          .all_encode = all_encode_,
+         .all_keep_signs = all_keep_signs_,
          .exact_gradients = exact_gradients_,
          .forgoes_momentum =
              exchange_.payload == Payload::kWeightsAndMomentum && !all_mix_momentum_,
@@ -220,7 +221,6 @@ class ScriptWorkload final : public Workload {
       GG_ASSIGN_OR_RETURN(const std::string weights, session_.GetState("fingerprint"));
       traits[1] = weights.empty() ? 0 : StableHash(weights);
     }
-    // Only then, because earlier releases compare two.
     const bool signs = AlgorithmOf(exchange.algorithm).sends_signs;
     if (signs)
       traits.push_back(declared_.cuts.has_value() ? StableHash(absl::StrJoin(*declared_.cuts, " "))

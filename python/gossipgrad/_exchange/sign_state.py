@@ -14,6 +14,7 @@ import torch
 from torch import Tensor
 
 from .._base import staging
+from .._base.dtensor import shard
 from .._protocol.messages import Message
 from .._replica.mirror import Followers
 from . import sign_rule as rule
@@ -58,11 +59,18 @@ class _PositiveTensors:
     A tensor may span chunks, so a pass goes by the values that the last one has seen.
     """
 
-    def __init__(self, entries: list[Entry], device: torch.device) -> None:
+    def __init__(self, weights: Mapping[str, Tensor], entries: list[Entry], device: torch.device) -> None:
+        self._weights = [weights[entry.name] for entry in entries]
         lengths = torch.tensor([entry.length for entry in entries], dtype=torch.int64, device="cpu")
         self.tensor_of = torch.repeat_interleave(-(-lengths // BLOCK)).to(device)  # by row
         self._start = torch.where(lengths < _MIN_POSITIVE_TENSOR, -1, 0).to(device, torch.float32)
         self.least = self._start.new_full(self.tensor_of.shape, -1)
+
+    def look(self) -> None:
+        """Makes the next pass go by the present values."""
+        if self._weights:
+            least = torch.stack([shard(weight).amin().float() for weight in self._weights])
+            torch.index_select(least, 0, self.tensor_of, out=self.least)
 
     def begin_pass(self) -> None:
         least = self._start.scatter_reduce(0, self.tensor_of, self.least, "amin")
@@ -92,7 +100,7 @@ class SignState:
         self.old = self._zeros(self.rows, _PLANE, torch.uint8)
         self.gain = self._zeros(self.rows, 1)
         self.level = self._zeros(self.rows, 1)
-        self.positive = _PositiveTensors(self.entries, self.device)
+        self.positive = _PositiveTensors(weights, self.entries, self.device)
         self._shifts = torch.arange(8, dtype=torch.uint8, device=self.device).view(8, 1)
         # To the nearest: random rounding would feed the exchange, and never let 16-bit weights come to rest.
         self._rounding = Rounding(min(self.rows, self.max_rows) * BLOCK, self.device, seed=None)

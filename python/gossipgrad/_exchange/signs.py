@@ -124,7 +124,7 @@ class Signs:
         self._bus.unpin(self._memory)
         self._state.close()
 
-    def end_step(self) -> None:
+    def await_device(self) -> None:
         """Waits for the device, so that the worker does not take the rest of its step for the link's time."""
         self._bus.mark().synchronize()
 
@@ -165,6 +165,8 @@ class Signs:
         followers = self._replica.followers()
         self._fuse_when_ready()
         fused = self._fused if self._fused and self._fused.locate(followers) else None
+        if keys["unites"] or (keys["decay"] == 1 and not sent):  # between two steps, so after the script's clamp
+            self._state.positive.look()
         self._state.positive.begin_pass()
         borders = [answered.start, answered.stop, sent.start, sent.stop]
         for rows in self._chunks(0, self._rows, borders, is_fused=fused is not None):

@@ -101,7 +101,7 @@ class Hello(TypedDict, total=False):
     rank: int
     size: int
     view: int
-    gossips: bool
+    mixes: bool
     seed: int
     use_seed: bool
     joins: bool
@@ -159,6 +159,7 @@ class Message(Hello, total=False):
     matched_workers: float
     mixes: bool
     fresh: bool
+    signs: bool
     # gathered
     sizes: list[int]
     # alone, stop

@@ -39,7 +39,7 @@ class Calls:
 
     def await_device(self) -> None:
         """Call before the worker waits for a partner, or it would blame the link for the GPU's time."""
-        for part in (self.slots, self.fresh):
+        for part in (self.slots, self.fresh, self.signs):
             if part:
                 part.await_device()
 

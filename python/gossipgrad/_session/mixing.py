@@ -42,6 +42,7 @@ class Mixing:
         self._counts = deque([len(model.optimizers)], maxlen=_COUNTED_STEPS)  # of the updates in recent steps
         self._has_seen_update = False
         self._is_open = self._is_fresh = self._needs_moments = self.has_mixed = False
+        self._can_hold_back = True
         self._depth = 0  # of calls of step(), which a wrapper nests
         self._updates = 0
         self._stepped: list[Any] = []  # the optimizers of the present step
@@ -57,6 +58,7 @@ class Mixing:
         """Returns whether the step mixes on request."""
         self._is_open = keys.get("mixes", False)
         self._is_fresh = self._needs_moments = self._is_open and keys.get("fresh", False)
+        self._can_hold_back = not keys.get("signs")  # sign-mean would take the gap for this worker's progress.
         self.has_mixed = False
         self._depth = self._updates = 0
         self._missed.begin_step()
@@ -125,7 +127,9 @@ class Mixing:
         self._stepped.append(optimizer)
         self._held_back.release(optimizer)
         if self._is_open and self._updates >= min(self._counts):
-            self._mix_weights(self._waiting_weights())
+            waiting = self._waiting_weights()
+            if self._can_hold_back or not waiting:
+                self._mix_weights(waiting)
 
     def _waiting_weights(self) -> list[torch.Tensor]:
         """Returns the weights of the optimizers that have not stepped yet, unless those keep copies of them."""

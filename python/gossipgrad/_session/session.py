@@ -214,7 +214,7 @@ class Session:
         self.state.watch()
         if gradients:
             self.updates.gradients = Gradients(replica, memory, opened.keys, self._send_gradients)
-        elif self.worker.hello.get("gossips"):
+        elif self.worker.hello.get("mixes"):
             momentum, calls = self.state.momentum, self.worker.calls
             self.updates.mixing = Mixing(
                 self.state, lambda keys: self.worker.request(keys, "ok").keys, calls.await_device
@@ -454,8 +454,6 @@ class Session:
             state.edits.note_zeros()
         if stepped:
             worker.calls.await_device()
-        if stepped and worker.calls.signs:
-            worker.calls.signs.end_step()
         logged = self._take_logged(late=stepped and not is_last)
         keys: Request = {"op": op, "logged": logged, "due": due, "learning_rate": rate, "data_seconds": seconds}
         if stepped and worker.size > 1 and next(self._steps) % _ROOM_STEPS == 0:

@@ -24,7 +24,7 @@ from .step_noise import StepNoise
 class Updates:
     """Attributes:
     gradients: if the algorithm exchanges those.
-    mixing: if the job gossips weights.
+    mixing: if the job gossips weights, or takes sign-mean.
     accumulates: a step may have more batches than the script has asked for.
     in_spare: the present batch belongs to no step.
     drops: its update would part equal replicas.

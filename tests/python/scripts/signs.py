@@ -20,6 +20,7 @@ parser.add_argument("--task", choices=("network", "regression"), default="networ
 parser.add_argument("--mask-from", type=int, help="the step from which nine tenths of the weights are set to zero")
 parser.add_argument("--frozen", action="store_true", help="every other column of the first layer gets no gradient")
 parser.add_argument("--positive", action="store_true", help="the first layer is clamped above zero")
+parser.add_argument("--bound", type=float, help="clamps the last layer, which the next step must find so")
 parser.add_argument("--reload", action="store_true", help="all return to the first weights after the first round")
 parser.add_argument("--cuda", action="store_true")
 parser.add_argument("--fused", action="store_true", help="as --cuda, and rank 0 has Triton")
@@ -60,7 +61,9 @@ loader = job.loader(range(len(inputs)), batch_size, steps=options.steps, round_s
 rounds = []
 for _ in job.rounds():
     before_round = devices.counts()
+    clamped = None
     for batch in loader:
+        assert clamped is None or matrices[-1].equal(clamped)
         optimizer.param_groups[0]["lr"] = options.rate * min(1, 2 * (1 - job.progress))
         optimizer.zero_grad()
         errors = model(inputs[batch]) - targets[batch]
@@ -71,6 +74,8 @@ for _ in job.rounds():
         optimizer.step()
         if options.positive:
             matrices[0].data.clamp_(min=1e-5)
+        if options.bound:
+            clamped = matrices[-1].data.clamp_(-options.bound, options.bound).clone()
         if options.mask_from is not None and job.step >= options.mask_from:
             for weight, mask in zip(matrices, masks, strict=True):
                 weight.data.mul_(mask)

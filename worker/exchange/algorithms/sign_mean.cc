@@ -31,7 +31,7 @@ constexpr int kMinUnitingRounds = 3, kMaxUnitingRounds = 12;
 constexpr double kUnitedShare = 0.003;
 constexpr size_t kMaxOwnersNamed = 4;
 
-class SignMean final : public ExchangeStrategy, public StragglerControl {
+class SignMean final : public ExchangeStrategy, public StragglerControl, public StepMixing {
  public:
   explicit SignMean(ExchangeContext context) : context_(std::move(context)) {}
   ~SignMean() override { links_->CloseThread(); }
@@ -46,6 +46,7 @@ class SignMean final : public ExchangeStrategy, public StragglerControl {
 
   absl::Status BeginStep(uint64_t step) override {
     step_ = step;
+    received_.reset();
     GG_RETURN_IF_ERROR(links_->aborted());
     if (!entered_) GG_RETURN_IF_ERROR(Enter(collective_timeout_));
     // Here, between two steps, the view can end without the loss of one.
@@ -54,12 +55,23 @@ class SignMean final : public ExchangeStrategy, public StragglerControl {
   absl::Status BlockNeeded(BlockIndex /*block*/) override { return absl::OkStatus(); }
   absl::Status GradientReady(BlockIndex block) override { return context_.update(block, step_); }
 
-  absl::StatusOr<ExchangeStats> EndStep(uint64_t step) override {
-    steps_done_ = step + 1;
-    const bool answered = AwaitOwn(/*to_the_end=*/!context_.no_wait);
-    GG_RETURN_IF_ERROR(links_->aborted());
-    SignStep pass = {.decay = kDriftDecay};
-    if (answered) GG_RETURN_IF_ERROR(ApplyAnswers(&pass));
+  StepMixing* step_mixing() override { return context_.mixes_on_request ? this : nullptr; }
+
+  // Only moves the weights. The message leaves in EndStep, and so holds the script's mask or clamp.
+  // An error waits for EndStep too.
+  absl::Status AfterUpdate(bool mixes) override {
+    if (!mixes) return absl::OkStatus();
+    SignStep pass;
+    received_ = Receive(pass);
+    if (const absl::Status moved = received_->ok() ? Run(pass) : absl::OkStatus(); !moved.ok())
+      received_ = moved;
+    return absl::OkStatus();
+  }
+
+  // The owners wait for a message in every step, and a message needs the answers to the last one.
+  absl::StatusOr<ExchangeStats> EndStep(uint64_t /*step*/) override {
+    SignStep pass;
+    GG_ASSIGN_OR_RETURN(const bool answered, received_.has_value() ? *received_ : Receive(pass));
     const bool sends = answered && !over_ && error_.ok();
     const auto fragment = static_cast<uint16_t>(round_ % roles_.fragments());
     if (sends) {
@@ -158,6 +170,17 @@ class SignMean final : public ExchangeStrategy, public StragglerControl {
  private:
   static absl::Status ViewEnds() { return absl::AbortedError("the job continues in a new view"); }
   absl::Status WhyOver() const { return error_.ok() && over_ ? ViewEnds() : error_; }
+
+  // Awaits the answers to the last message, and leaves them and the drift to `pass`. Returns
+  // whether all have come. Once in a step.
+  absl::StatusOr<bool> Receive(SignStep& pass) {
+    steps_done_ = step_ + 1;
+    const bool answered = AwaitOwn(/*to_the_end=*/!context_.no_wait);
+    GG_RETURN_IF_ERROR(links_->aborted());
+    pass.decay = kDriftDecay;
+    if (answered) GG_RETURN_IF_ERROR(ApplyAnswers(&pass));
+    return answered;
+  }
 
   // Returns whether no answer is missing.
   bool Note(SignLinks::State state) {
@@ -356,6 +379,7 @@ class SignMean final : public ExchangeStrategy, public StragglerControl {
   double model_norm_ = 0;
   double lead_ = 0;  // the norm of this replica's, when the last Unite began
   uint64_t step_ = 0, steps_done_ = 0;
+  std::optional<absl::StatusOr<bool>> received_;  // by AfterUpdate, in the present step
   absl::Time step_ended_ = context_.clock->Now();
   uint64_t round_ = 0;     // of the next message; it decides the fragment
   uint64_t messages_ = 0;  // since the state was reset

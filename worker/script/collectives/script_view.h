@@ -29,6 +29,7 @@ struct ScriptParts {
   ParamArena* arena = nullptr;
   ScriptReplica* replica = nullptr;
   bool all_encode = false;             // the members have the same ScriptDeclaration::codec
+  bool all_keep_signs = false;         // the scripts keep the state of sign-mean
   std::set<int> exact_gradients = {};  // As declared, if all members agree.
   bool forgoes_momentum = false;       // The job would mix momentum if all scripts could.
   Flat second_moments = {};            // as in SharedArena
