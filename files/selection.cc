@@ -18,6 +18,7 @@
 #include "absl/types/span.h"
 #include "core/status.h"
 #include "files/archive.h"
+#include "files/cluster_secrets.h"
 #include "files/git_files.h"
 #include "platform/cache_folder.h"
 #include "platform/read_file.h"
@@ -69,8 +70,6 @@ bool Exists(const fs::path& path) {
 class FileSelector {
  public:
   absl::StatusOr<FileSelection> Run(const fs::path& directory) {
-    AddRules("ca.key\ntls.key", /*overrides_git=*/true);  // a cluster's own keys
-
     GG_RETURN_IF_ERROR(ReadRules(fs::path(HomeDirectory()) / ".config/git/ignore"));
     fs::path above = directory;
     while (!Exists(above / ".git") && above.has_relative_path()) above = above.parent_path();
@@ -182,10 +181,16 @@ class FileSelector {
       selection_.ignored.push_back(path);
       return absl::OkStatus();
     }
+    const uint64_t bytes = is_directory ? 0 : fs::file_size(real, error);
+    // A file above the limit is refused below, without being read.
+    if (bytes <= kMaxArchiveBytes && HoldsClusterSecret(real)) {
+      selection_.secrets.push_back(path);
+      return absl::OkStatus();
+    }
     selection_.paths.push_back(path);
     if (!is_directory) {
       ++selection_.files;
-      selection_.bytes += fs::file_size(real, error);
+      selection_.bytes += bytes;
     }
     if (selection_.bytes > kMaxArchiveBytes || selection_.paths.size() > kMaxArchiveEntries) {
       return absl::InvalidArgumentError(absl::StrCat(

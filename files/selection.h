@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Which files of a directory are uploaded: in a repository those that git would add, and elsewhere
-// those that no .gitignore names. A .ggignore overrides both. Links are followed.
+// those that no .gitignore names. A .ggignore overrides both. Links are followed. No rule brings
+// back a cluster's secrets (cluster_secrets.h).
 // Thread-safety: pure functions but for the files.
 #ifndef GOSSIPGRAD_FILES_SELECTION_H_
 #define GOSSIPGRAD_FILES_SELECTION_H_
@@ -16,6 +17,7 @@ namespace gg {
 struct FileSelection {
   std::vector<std::string> paths;    // as PackArchive takes them
   std::vector<std::string> ignored;  // likewise; without .git and caches
+  std::vector<std::string> secrets;  // likewise; no rule ignores them
   size_t files = 0;
   uint64_t bytes = 0;
 };

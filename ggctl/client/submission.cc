@@ -120,6 +120,10 @@ absl::Status Submission::Upload(const JobSpec& spec, const PackedDirectory& pack
       is_dry ? "Would upload " : "Uploading ", chosen.files,
       chosen.files == 1 ? " file, " : " files, ", FormatBytes(static_cast<double>(chosen.bytes)),
       chosen.ignored.empty() ? "" : "; ignoring ", FirstNames(chosen.ignored, 6)));
+  if (!chosen.secrets.empty()) {
+    session_.Hint(absl::StrCat("  keys, join tokens and snapshots stay on this machine: ",
+                               FirstNames(chosen.secrets, 6)));
+  }
   if (spec.script.ddp && spec.model.output.empty()) {
     session_.Hint(
         "  its files stay on the workers; to fetch one, add --set model.output=FILE, or a "

@@ -67,6 +67,11 @@ absl::Status CheckScriptIsPacked(const ScriptSpec& script, const PackedDirectory
   }
   if (path.is_absolute() || std::ranges::count(packed.selection.paths, path.string()) > 0)
     return absl::OkStatus();
+  if (std::ranges::count(packed.selection.secrets, path.string()) > 0) {
+    return absl::InvalidArgumentError(path.string() +
+                                      " holds a private key or a join token, so it is not "
+                                      "uploaded: remove that, or pass it with --secret");
+  }
   return absl::InvalidArgumentError(
       absl::StrCat(path.string(),
                    " is not among the uploaded files: the command runs inside the directory of "

@@ -1,13 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """A cluster that nobody watches loses no result, leaks no secret and keeps no machine busy in vain."""
 
+import base64
+import contextlib
 import json
 import os
 import re
 import shutil
 import socket
+import sqlite3
 import subprocess
 import sys
+import textwrap
 import urllib.request
 
 from gg_cluster import ClusterTest, CTest
@@ -80,6 +84,31 @@ class Results(TeamTest):
         team.add_worker("box1")
         wait_for(lambda: "Wrote" in team.ggctl("model", "pull", "second", code=None), "the model", every=0.3)
         self.assertEqual((self.folder / "model.pt").stat().st_size, 7 << 20)
+
+    def test_an_upload_has_no_secret_of_the_cluster_under_any_name(self):
+        team = self.open()
+        team.add_worker("box1")
+        project, key = team.project, (team.state / "certs/ca.key").read_text()
+        (project / "cluster").symlink_to(team.state)
+        team.ggctl("admin", "snapshot", "--out", project / "monday")
+        team.ggctl("admin", "snapshot", "--store-only", "--out", project / "tuesday")
+        (project / "copy.txt").write_text(key)
+        (project / "secret.yaml").write_text(f"data:\n  tls.key: {base64.b64encode(key.encode()).decode()}\n")
+        (project / "notes.txt").write_text(f"Join with:\n{textwrap.fill(team.token, 20)}\n", encoding="utf-16")
+        before_mark = team.token.index("MIGHAgEA")
+        (project / "nohup.out").write_text("x" * (2**20 - before_mark - 20) + team.token)
+        (project / ".ggignore").write_text("!copy.txt\n")
+        (project / "README").write_text("A token begins with ggjoin1. and a key with -----BEGIN PRIVATE KEY-----")
+        with contextlib.closing(sqlite3.connect(project / "data.db")) as data:
+            data.execute("CREATE TABLE events (text)")
+        team.shell("job", "true", "--wait")
+        (readme,) = self.folder.glob("box1/**/jobs/*/README")
+        sent = {str(path.relative_to(readme.parent)) for path in readme.parent.rglob("*") if path.is_file()}
+        self.assertLessEqual({"README", "data.db", "job.sh"}, sent)
+        secrets = "monday|tuesday|copy|secret|notes|nohup|login|key$|-wal|db[.]files"
+        self.assertEqual([path for path in sent if re.search(secrets, path)], [])
+        (project / "train.py").write_text(f"TOKEN = {team.token!r}")
+        self.assertIn("train.py holds a private key", team.submit("other", ["python3", "train.py"], code=None))
 
     def test_a_flood_keeps_its_start_and_its_end(self):
         team = self.open()

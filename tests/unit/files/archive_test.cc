@@ -45,8 +45,7 @@ TEST(Selection, SkipsWhatCannotTravelAndNamesWhatIsTooLarge) {
   const TestFolder tree;
   tree.Write(".gitignore", "data\n.*");
   tree.Write(".ggignore", "!data");
-  for (const char* name : {"data", "env/pyvenv.cfg", "tls.key", "__pycache__/a"})
-    tree.Write(name, "");
+  for (const char* name : {"data", "env/pyvenv.cfg", "__pycache__/a"}) tree.Write(name, "");
   fs::create_symlink(".", tree.In("loop"));
   fs::create_symlink("nowhere", tree.In("dangling"));
   fs::create_symlink("data", tree.In("link"));
