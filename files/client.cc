@@ -35,11 +35,17 @@ absl::StatusOr<std::vector<Artifact>> FileClient::List(const std::string& job_id
   return std::vector<Artifact>(response.artifacts().begin(), response.artifacts().end());
 }
 
-absl::StatusOr<uint64_t> FileClient::Room() {
-  v1::ListArtifactsRequest request = ListRequest(options().access.job_id());
-  request.set_wants_room(true);
-  GG_ASSIGN_OR_RETURN(const auto response, channel_.Call(&Stub::AsyncListArtifacts, request));
-  return response.has_room_bytes() ? response.room_bytes() : UINT64_MAX;
+absl::Status FileClient::AnnounceModel(uint64_t bytes) {
+  v1::AnnounceModelRequest request;
+  *request.mutable_access() = options().access;
+  request.set_bytes(bytes);
+  return channel_.Call(&Stub::AsyncAnnounceModel, request).status();
+}
+
+absl::Status FileClient::NotePull(const Artifact& model) {
+  v1::NotePullRequest request;
+  *request.mutable_model() = model;
+  return channel_.Call(&Stub::AsyncNotePull, request).status();
 }
 
 absl::StatusOr<bool> FileClient::HasForgotten(const std::string& job_id) {

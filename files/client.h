@@ -26,8 +26,9 @@ class FileClient {
   const FileClientOptions& options() const { return channel_.options(); }
 
   absl::StatusOr<std::vector<Artifact>> List(const std::string& job_id);
-  // Returns the bytes that the job of the options could upload. An old coordinator names no limit.
-  absl::StatusOr<uint64_t> Room();
+  // These two are as in FileService. The first speaks for the job of the options.
+  absl::Status AnnounceModel(uint64_t bytes);
+  absl::Status NotePull(const Artifact& model);
   // Returns whether the coordinator has answered that it does not know the job. It needs no token.
   absl::StatusOr<bool> HasForgotten(const std::string& job_id);
 

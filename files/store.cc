@@ -130,6 +130,26 @@ FileStore::Usage FileStore::Measure() const {
   return {stored, std::min(BytesLeft(options_.max_bytes, stored), FreeDiskBytes())};
 }
 
+uint64_t FileStore::RoomForModel() {
+  if (bucket_blocks_ != nullptr) return UINT64_MAX;
+  const uint64_t stored = Measure().stored_bytes;
+  MutexLock lock(&mu_);
+  std::vector<Artifact> older;
+  for (const fs::path& job : ChildrenOf(layout_.jobs())) {
+    const std::string id = job.filename();
+    std::ranges::move(OlderSaves(layout_.List(id), 1, spared_[id]), std::back_inserter(older));
+  }
+  uint64_t freed = disk_blocks_.BytesOnlyOf(older);
+  for (const Artifact& save : older) freed += BytesOf(save);
+  return std::min(BytesLeft(options_.max_bytes, BytesLeft(stored, freed)), FreeDiskBytes() + freed);
+}
+
+absl::Status FileStore::NotePull(const Artifact& model) {
+  GG_RETURN_IF_ERROR(CheckArtifact(model));
+  MutexLock lock(&mu_);
+  return layout_.Of(model).Has(model) ? layout_.Of(model).MarkPulled() : absl::OkStatus();
+}
+
 uint64_t FileStore::DisplacedBytes() const {
   std::map<std::string, std::vector<Artifact>> stored;  // By job.
   std::set<std::string> digests;
@@ -487,11 +507,11 @@ absl::Status FileStore::Collect(const std::set<std::string>& used) {
     }
     for (const ArtifactDirectory& job : DirectoriesIn(layout_.jobs())) {
       const std::string id = job.path.filename();
+      if (used.contains(id)) continue;
       // A coordinator that was started with the wrong store must not delete every model.
-      const bool is_over =
-          used_.contains(id) ||
-          std::min(job.Idle(), absl::Now() - options_.restored) >= options_.keep_unknown;
-      if (used.contains(id) || !is_over) continue;
+      const absl::Time kept_since = std::max(options_.restored, layout_.DispensableSince(id));
+      const absl::Duration age = std::min(job.Idle(), absl::Now() - kept_since);
+      if (!used_.contains(id) && age < options_.keep_unknown) continue;
       for (const auto& [digest, offer] : std::map(offers_)) {
         if (offer.job_id() == id) Discard(layout_.StagingOf(offer));
       }

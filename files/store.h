@@ -36,7 +36,8 @@ struct FileStoreOptions {
   uint64_t max_bytes = 0;  // On the disk. What an upload will displace does not count meanwhile.
   // Of the disk, left for the job store; a tenth of a small disk.
   uint64_t reserved_bytes = uint64_t{1} << 30;
-  absl::Duration keep_unknown = absl::Hours(24 * 7);  // files of a job that this process never knew
+  // The files of a job that this process never knew, unless they are the only copy of a result.
+  absl::Duration keep_unknown = absl::Hours(24 * 7);
   absl::Duration keep_unused = absl::Hours(1);   // archives without a job, and abandoned uploads
   absl::Duration keep_strays = absl::Hours(24);  // blocks of ours that no list names
   absl::Time restored = absl::InfinitePast();    // from a snapshot; keep_unknown begins no earlier
@@ -85,8 +86,10 @@ class FileStore {
   const StoreLayout& layout() const { return layout_; }
   JobLogs& logs() { return logs_; }
 
-  // Returns the bytes that another upload may have, if no checkpoint makes way for it.
-  uint64_t Room() const { return bucket_blocks_ == nullptr ? Measure().room_bytes : UINT64_MAX; }
+  // Returns the bytes that a new job's model may have, once all old checkpoints have made way.
+  uint64_t RoomForModel();
+  // Records a download of a final model, unless that has been replaced meanwhile.
+  absl::Status NotePull(const Artifact& model);
   struct Usage {
     uint64_t stored_bytes = 0;
     uint64_t room_bytes = 0;

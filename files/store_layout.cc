@@ -19,6 +19,7 @@ namespace v1 = gossipgrad::v1;
 
 constexpr char kArtifactFile[] = "artifact.pb";
 constexpr char kKeysFile[] = "blocks.pb";
+constexpr char kPulledFile[] = "pulled";
 
 absl::Time ModifiedAt(const fs::path& path) {
   struct stat about = {};
@@ -83,6 +84,10 @@ absl::Status ArtifactDirectory::WriteRecord(const v1::BucketRecord& record) cons
   return WriteKeys(record.keys());
 }
 
+absl::Status ArtifactDirectory::MarkPulled() const {
+  return platform::WriteFile(path / kPulledFile, "");
+}
+
 void ArtifactDirectory::Touch() const {
   SetModified(path, absl::GetCurrentTimeNanos());
 }
@@ -121,6 +126,17 @@ std::vector<Artifact> StoreLayout::List(const std::string& job_id) const {
   std::ranges::sort(found, std::greater(),
                     [](const Artifact& one) { return ParseCheckpointName(one.name()); });
   return found;
+}
+
+absl::Time StoreLayout::DispensableSince(const std::string& job_id) const {
+  const fs::path mark = OfJob(job_id) / kModelArtifact / kPulledFile;
+  if (std::error_code none; fs::exists(mark, none)) return ModifiedAt(mark);
+  const auto is_artifact = [](const ArtifactDirectory& directory) {
+    std::error_code error;  // One that cannot be read may be a result too.
+    return fs::exists(directory.path / kArtifactFile, error) || error;
+  };
+  return std::ranges::any_of(DirectoriesIn(OfJob(job_id)), is_artifact) ? absl::InfiniteFuture()
+                                                                        : absl::InfinitePast();
 }
 
 absl::Status StoreLayout::LinkInto(const fs::path& copy) const {

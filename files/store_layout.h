@@ -35,6 +35,9 @@ struct ArtifactDirectory {
   absl::StatusOr<gossipgrad::v1::BucketRecord> ReadRecord(const Artifact& artifact) const;
   absl::Status WriteRecord(const gossipgrad::v1::BucketRecord& record) const;
 
+  // Records that a user has downloaded the artifact.
+  absl::Status MarkPulled() const;
+
   void Touch() const;
   // Returns the time since it was touched or has changed.
   absl::Duration Idle() const;
@@ -68,6 +71,9 @@ struct StoreLayout {
 
   // Returns the complete artifacts: checkpoints first, and the newest first.
   std::vector<Artifact> List(const std::string& job_id) const;
+  // Returns since when the job's files are not the only copy of its result: the last pull of its
+  // final model. That is the infinite past without any artifact, and the infinite future without a pull.
+  absl::Time DispensableSince(const std::string& job_id) const;
   // Fills `copy` with hard links to all but the unfinished uploads.
   absl::Status LinkInto(const std::filesystem::path& copy) const;
 };

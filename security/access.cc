@@ -30,6 +30,8 @@ constexpr MethodRule kRules[] = {
     {"/gossipgrad.v1.FileService/ListArtifacts", Role::kSubmit, false, true},
     {"/gossipgrad.v1.FileService/LocateBlocks", Role::kSubmit, false, true},
     {"/gossipgrad.v1.FileService/MoveBlock", Role::kSubmit, false, true},
+    {"/gossipgrad.v1.FileService/AnnounceModel", Role::kSubmit, false, true},
+    {"/gossipgrad.v1.FileService/NotePull", Role::kSubmit, false},
     {"/gossipgrad.v1.FileService/GetLog", Role::kObserve, false},
     {"/gossipgrad.v1.FileService/ProbeBucket", Role::kSubmit, false},
     {"/gossipgrad.v1.FileService/SnapshotFiles", Role::kAdmin, false},

@@ -131,7 +131,8 @@ std::variant<Flags, Leave> ParseFlags(int argc, const char* const* argv) {
                  "same --store; after that they count as lost")
       ->capture_default_str();
   app.add_option("--keep-finished-days", flags.keep_finished_days,
-                 "a job is forgotten, with its history, so many days after its end")
+                 "a job is deleted so many days after its end; one with a stored model or "
+                 "checkpoint stays until so many days after `ggctl model pull`")
       ->check(CLI::Range(1, kMaxKeptDays))
       ->capture_default_str();
   app.add_option("--relayed-workers", flags.relayed_workers,

@@ -8,8 +8,10 @@
 #include <utility>
 #include "absl/status/statusor.h"
 #include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "coordinator/service/wire.h"
+#include "coordinator/state/lifecycle/job_life.h"
 #include "coordinator/state/recovery/known_checkpoints.h"
 #include "coordinator/state/recovery/save_history.h"
 #include "core/checkpoint_id.h"
@@ -104,6 +106,16 @@ absl::StatusOr<SparedSaves> SavesInUse(CoordinatorLoop& loop) {
   });
 }
 
+absl::StatusOr<std::vector<std::string>> OldJobs(CoordinatorLoop& loop) {
+  return AskAndWait<std::vector<std::string>>(loop, [](const ClusterState& state) {
+    std::vector<std::string> ids;
+    for (const auto& [number, job] : state.jobs) {
+      if (IsOld(state, job, RealClock().Now())) ids.push_back(job.id);
+    }
+    return ids;
+  });
+}
+
 }  // namespace
 
 FileServiceImpl::~FileServiceImpl() {
@@ -122,6 +134,14 @@ void FileServiceImpl::Start() {
   collector_ = std::thread([this] { CollectUntilEnd(); });
 }
 
+void FileServiceImpl::ExpireJobs() {
+  const absl::Time limit = RealClock().Now() - loop_->options().cluster.finished_ttl;
+  for (const std::string& id : OldJobs(*loop_).value_or(std::vector<std::string>())) {
+    if (store_->layout().DispensableSince(id) <= limit)
+      loop_->Post(input::DeleteJob{.name = id, .is_expired = true});
+  }
+}
+
 void FileServiceImpl::Collect() {
   const absl::StatusOr<std::set<std::string>> used = NamesInUse(*loop_);
   if (!used.ok()) return;
@@ -130,6 +150,7 @@ void FileServiceImpl::Collect() {
   if (RealClock().Now() >= next_reconciliation_) {
     const absl::StatusOr<std::set<std::string>> changed = store_->Reconcile();
     for (const std::string& id : changed.value_or(std::set<std::string>())) PublishUploads(id);
+    if (changed.ok()) ExpireJobs();  // Until then, the bucket may have a result that is not listed.
     next_reconciliation_ =
         RealClock().Now() + (changed.ok() ? kReconcileInterval : kReconcileRetry);
     status.Update(changed.status());
@@ -271,7 +292,6 @@ grpc::Status FileServiceImpl::ListArtifacts(grpc::ServerContext* context,
   return Serve([&]() -> absl::Status {
     GG_RETURN_IF_ERROR(Authorize(*context, request->access(), wanted, Use::kRead).status());
     GG_ASSIGN_OR_RETURN(const JobFileFacts job, FileFactsOf(*loop_, request->job_id()));
-    if (request->wants_room()) response->set_room_bytes(store_->Room());
     std::vector<Artifact> stored = store_->layout().List(request->job_id());
     // Workers of every release restore the newest save that they see.
     if (const std::string& reader = request->access().job_id(); !reader.empty()) {
@@ -288,6 +308,31 @@ grpc::Status FileServiceImpl::ListArtifacts(grpc::ServerContext* context,
       if (!request->takes_lists() && !MissingShards(artifact, stored).empty()) continue;
       GG_ASSIGN_OR_RETURN(*response->add_artifacts(),
                           request->takes_lists() ? artifact : store_->Packed(artifact));
+    }
+    return absl::OkStatus();
+  });
+}
+
+grpc::Status FileServiceImpl::NotePull(grpc::ServerContext* /*context*/,
+                                       const v1::NotePullRequest* request,
+                                       v1::NotePullResponse* /*response*/) {
+  return Serve([&] { return store_->NotePull(request->model()); });
+}
+
+grpc::Status FileServiceImpl::AnnounceModel(grpc::ServerContext* context,
+                                            const v1::AnnounceModelRequest* request,
+                                            v1::AnnounceModelResponse* /*response*/) {
+  Artifact model;
+  model.set_job_id(request->access().job_id());
+  return Serve([&]() -> absl::Status {
+    GG_RETURN_IF_ERROR(Authorize(*context, request->access(), model, Use::kWrite).status());
+    if (const uint64_t room = store_->RoomForModel(); room < request->bytes()) {
+      loop_->Post(input::ModelTooLarge{
+          model.job_id(),
+          absl::StrCat("the model will take ", InMiB(request->bytes()),
+                       ", but the coordinator has room for ", InMiB(room),
+                       ": `ggctl delete` finished jobs, raise gg-coordinator --files-gib, or give "
+                       "it --files-bucket")});
     }
     return absl::OkStatus();
   });

@@ -44,6 +44,12 @@ class FileServiceImpl final : public gossipgrad::v1::FileService::Service {
   grpc::Status ListArtifacts(grpc::ServerContext* context,
                              const gossipgrad::v1::ListArtifactsRequest* request,
                              gossipgrad::v1::ListArtifactsResponse* response) override;
+  grpc::Status NotePull(grpc::ServerContext* context,
+                        const gossipgrad::v1::NotePullRequest* request,
+                        gossipgrad::v1::NotePullResponse* response) override;
+  grpc::Status AnnounceModel(grpc::ServerContext* context,
+                             const gossipgrad::v1::AnnounceModelRequest* request,
+                             gossipgrad::v1::AnnounceModelResponse* response) override;
   grpc::Status LocateBlocks(grpc::ServerContext* context,
                             const gossipgrad::v1::LocateBlocksRequest* request,
                             gossipgrad::v1::LocateBlocksResponse* response) override;
@@ -70,6 +76,8 @@ class FileServiceImpl final : public gossipgrad::v1::FileService::Service {
   // Shares the memory for chunks among the connections that move blocks.
   uint64_t ChunkBytesFor(const std::string& peer);
   void PublishUploads(const std::string& job_id);
+  // Has old jobs forgotten, unless their files are the only copy of a result.
+  void ExpireJobs();
   void Collect();
   void CollectUntilEnd();
 

@@ -238,6 +238,10 @@ struct Decider {
     return decision;
   }
 
+  Decision operator()(const input::ModelTooLarge& in) const {
+    return FailForLackOfRoom(state, in, now);
+  }
+
   Decision operator()(const input::DownloadAdvanced& in) const {
     Decision decision;
     decision.events.emplace_back(event::DownloadSeen{in.job_id, now});

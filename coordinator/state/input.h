@@ -42,7 +42,8 @@ struct ResumeJob {
 };
 // To forget one that is over.
 struct DeleteJob {
-  std::string name;  // or id
+  std::string name;         // or id
+  bool is_expired = false;  // The file service asks for it, and not a user.
 };
 // How many workers the job may have from now on; absent: as many as so far.
 struct ScaleJob {
@@ -167,6 +168,11 @@ struct CheckpointsUploaded {
 struct DownloadAdvanced {
   std::string job_id;
 };
+// From the file service: it could not store this job's model.
+struct ModelTooLarge {
+  std::string job_id;
+  std::string reason;
+};
 struct WorkerLeaving {
   Speaker from;
   std::string reason;
@@ -204,7 +210,7 @@ using Input = std::variant<
     input::WorkerFinished, input::WorkerFailed, input::WorkerCheckpointed, input::WorkerOrigin,
     input::WorkerLeaving, input::WorkerDeparting, input::WorkerDisconnected, input::Tick,
     input::Recovered, input::WorkerProbed, input::WorkerFoundCheckpoint, input::CheckpointsUploaded,
-    input::Revoke, input::WorkerHolding, input::DownloadAdvanced>;
+    input::Revoke, input::WorkerHolding, input::DownloadAdvanced, input::ModelTooLarge>;
 
 }  // namespace gg
 

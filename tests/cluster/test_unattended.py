@@ -85,6 +85,26 @@ class Results(TeamTest):
         wait_for(lambda: "Wrote" in team.ggctl("model", "pull", "second", code=None), "the model", every=0.3)
         self.assertEqual((self.folder / "model.pt").stat().st_size, 7 << 20)
 
+    def test_only_a_job_without_an_only_copy_expires(self):
+        team = self.open()
+        team.add_worker("box1")
+        for name in ("pulled", "waiting"):
+            team.shell(name, f"echo 1 >{name}.pt", "--wait", model__output=f"{name}.pt")
+        team.shell("failed", "echo 1 >failed.pt; exit 1", "--wait", model__output="failed.pt", code=FAILED)
+        team.shell("empty", "true", "--wait")
+        team.ggctl("model", "pull", "pulled")
+        team.ggctl("model", "pull", "failed")
+        team.kill("box1")
+        team.kill("coordinator")
+        team.serve("--fail-points", f"clock=shift({8 * 86400})")
+
+        def jobs():
+            return sorted(team.ggctl("get", "jobs", "-o", "name").split())
+
+        wait_for(lambda: len(jobs()) <= 2, "the expiry", every=0.2)
+        self.assertEqual(jobs(), ["job/failed", "job/waiting"])
+        team.ggctl("model", "pull", "waiting")
+
     def test_an_upload_has_no_secret_of_the_cluster_under_any_name(self):
         team = self.open()
         team.add_worker("box1")

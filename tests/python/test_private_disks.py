@@ -9,7 +9,7 @@ import sys
 
 import pytest
 from safetensors.torch import load_file
-from script_cluster import ROOT, Team, wait_for
+from script_cluster import ROOT, Team
 
 SCRIPT = [sys.executable, "unattended.py"]
 FAILED = 8  # ggctl's exit code.
@@ -102,11 +102,9 @@ def test_the_only_workers_script_restarts_after_a_hang(team):
     assert restart["cause"] == "program" and "has not finished a step" in restart["reason"]
 
 
-@pytest.mark.long
-def test_a_job_warns_at_its_start_if_its_model_will_not_fit(team, tmp_path):
-    team.submit("job", [*SCRIPT, "--width", 1024, "--steps", 1000, "--slow-while", tmp_path])
-    (warning,) = wait_for(lambda: team.events("job", "UploadFailed"), "the warning", every=0.3)
-    assert "about 5 MiB" in warning
+def test_a_job_fails_at_its_start_if_its_model_will_not_fit(team, tmp_path):
+    command = [*SCRIPT, "--width", 1024, "--steps", 1000, "--slow-while", tmp_path]
+    assert re.search(r"will take 4\.\d MiB, but .* room for", team.submit("job", command, "--wait", code=FAILED))
 
 
 @pytest.mark.long

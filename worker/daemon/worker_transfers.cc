@@ -87,7 +87,9 @@ absl::Status WorkerTransfers::Begin(const gossipgrad::v1::Assign& assign, const 
                                                            !output.empty() && IsOnOwnDisk(output));
     const bool is_run = assignment_.must_deliver && spec.workers.dedicated && spec.runs_script();
     assignment_.final_weights = (is_unpacked || is_run) && !spec.script.ddp ? output : "";
-    assignment_.checks_room = assign.rank() == 0 && assignment_.must_deliver;
+    assignment_.checks_room =
+        assign.rank() == 0 && assignment_.must_deliver && assign.first_start();
+    assignment_.is_ddp = spec.script.ddp;
   }
   has_warned_ = false;
   if (spec.script.archive.empty()) {
@@ -261,18 +263,14 @@ absl::Status WorkerTransfers::Finish(bool with_model, const MayContinue& may_con
 }
 
 void WorkerTransfers::OnPrepared(const gossipgrad::v1::Prepared& prepared) {
-  const uint64_t bytes = prepared.parameter_count() * (prepared.sends_16_bits() ? 2 : 4);
   MutexLock lock(&mu_);
+  // A DDP program chooses its own format, so only the smallest usual one can fail its job.
+  const bool may_have_16_bits = prepared.sends_16_bits() || assignment_.is_ddp;
+  const uint64_t bytes = prepared.parameter_count() * (may_have_16_bits ? 2 : 4);
   if (bytes == 0 || !std::exchange(assignment_.checks_room, false)) return;
-  downloads_.Post("room", [this, bytes, job = assignment_] {
-    const auto room =
-        FileClient(ClientFor(job.access, [this] { return downloads_.MayContinue(); })).Room();
-    if (room.value_or(bytes) >= bytes) return;
-    Warn(job, absl::ResourceExhaustedError(
-                  absl::StrCat("the model will take about ", (bytes >> 20) + 1,
-                               " MiB, but the coordinator has room for ", *room >> 20,
-                               " MiB, so the job would fail at its end: `ggctl delete` finished "
-                               "jobs, or raise gg-coordinator --files-gib")));
+  downloads_.Post("room", [this, bytes, access = assignment_.access] {
+    FileClient client(ClientFor(access, [this] { return downloads_.MayContinue(); }));
+    client.AnnounceModel(bytes).IgnoreError();  // The upload reports a lasting fault.
   });
 }
 

@@ -57,7 +57,7 @@ class WorkerTransfers final : public JobTransfers {
   // Uploads yield when they slow the steps.
   void Observe(const gossipgrad::v1::Progress& progress);
   void AwaitUploads(absl::Time deadline) { uploads_.AwaitIdle(deadline); }
-  // Warns, in the background, if the coordinator has no room for the model.
+  // Tells the coordinator the model's size, in the background. That fails a job without room.
   void OnPrepared(const gossipgrad::v1::Prepared& prepared);
   // Call every few seconds, from one thread. It tries undelivered models again and frees the disk.
   void Maintain();
@@ -93,6 +93,7 @@ class WorkerTransfers final : public JobTransfers {
     bool must_deliver = false;  // Nobody could fetch the output from where it is.
     bool owns_output = false;   // It lies in the job's directory, where no other job writes.
     bool checks_room = false;
+    bool is_ddp = false;
   };
 
   Assignment assignment();

@@ -119,6 +119,18 @@ Decision ConcludeNext(const ClusterState& state, absl::Time now) {
   return {};
 }
 
+Decision FailForLackOfRoom(const ClusterState& state, const input::ModelTooLarge& in,
+                           absl::Time now) {
+  const Job* const job = FindJobById(state, in.job_id);
+  // Once it has trained, its worker keeps the model and tries again.
+  if (job == nullptr || IsFinal(job->state) || job->is_trained) return {};
+  Ending ending;
+  ending.failure = absl::StatusCode::kResourceExhausted;
+  ending.note = "NoRoom";
+  ending.reason = in.reason;
+  return EndJob(state, *job, ending, now);
+}
+
 Decision OnModelRefused(const Job& job, Rank rank, const input::WorkerFailed& in, absl::Time now) {
   const JobMember& member = job.members[rank];
   Decision decision;

@@ -18,6 +18,10 @@ Decision Conclude(const ClusterState& state, const Job& job, absl::Time now);
 // The same for the first job that waits so.
 Decision ConcludeNext(const ClusterState& state, absl::Time now);
 
+// Ends a job whose model the coordinator could not store, unless it has finished training.
+Decision FailForLackOfRoom(const ClusterState& state, const input::ModelTooLarge& in,
+                           absl::Time now);
+
 // A member that had finished could not write the model.
 Decision OnModelRefused(const Job& job, Rank rank, const input::WorkerFailed& in, absl::Time now);
 

@@ -144,7 +144,7 @@ Decision Delete(const ClusterState& state, const input::DeleteJob& in) {
         absl::StrCat(Describe(*heir), " still needs the checkpoint of ", Describe(*job),
                      ": wait until it has uploaded its own, or cancel it")));
   }
-  return Forget(state, *job, "deleted");
+  return Forget(state, *job, in.is_expired ? "it ended long ago" : "deleted");
 }
 
 Decision OnPrepared(const ClusterState& state, const Job& job, Rank rank,
@@ -314,22 +314,24 @@ Decision FailOverTimeLimit(const ClusterState& state, absl::Time now) {
   return {};
 }
 
+bool IsOld(const ClusterState& state, const Job& job, absl::Time now) {
+  return IsFinal(job.state) &&
+         now - std::max(job.finished, state.options.restored) >= state.options.finished_ttl;
+}
+
 Decision ForgetOldJob(const ClusterState& state, absl::Time now) {
-  const auto is_expired = [&](const Job& job) {
-    return now - std::max(job.finished, state.options.restored) >= state.options.finished_ttl;
-  };
   size_t finished = 0;
   const Job* oldest = nullptr;
   for (const auto& [number, job] : state.jobs) {
     const bool has_files =
         state.options.keeps_files && !(job.members.empty() && job.former.empty());
-    if (!IsFinal(job.state) || (has_files && !is_expired(job))) continue;
+    if (!IsFinal(job.state) || has_files) continue;
     ++finished;
     if ((oldest == nullptr || job.finished < oldest->finished) && HeirOf(state, job) == nullptr)
       oldest = &job;
   }
   if (oldest == nullptr) return {};
-  const bool expired = is_expired(*oldest);
+  const bool expired = IsOld(state, *oldest, now);
   if (finished <= state.options.finished_max && !expired) return {};
   return Forget(state, *oldest, expired ? "it ended long ago" : "too many finished jobs");
 }

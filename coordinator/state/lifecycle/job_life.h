@@ -41,8 +41,12 @@ Decision EndJob(const ClusterState& state, const Job& job, const Ending& ending,
 // `job` is as it is when its last member has finished.
 Decision Succeed(const ClusterState& state, const Job& job, absl::Time now);
 
+// Returns whether the job ended more than ClusterOptions::finished_ttl ago.
+bool IsOld(const ClusterState& state, const Job& job, absl::Time now);
+
 // Parts of Tick; each returns an empty decision when there is nothing to do.
 Decision FailOverdueStart(const ClusterState& state, absl::Time now);
+// It leaves the jobs that may have files to the file service, which knows if they can go.
 Decision ForgetOldJob(const ClusterState& state, absl::Time now);
 // After a restart of the coordinator, one job per call: the workers of a running one are awaited, one that was starting waits again.
 Decision Recover(const ClusterState& state, absl::Time now);

@@ -88,8 +88,8 @@ absl::Status PullModelOf(Session& session, const std::string& name, const std::s
   auto job = client.GetBrief(name);
   if (!job.ok()) return AboutJob(&client, name, job.status());
   GG_RETURN_IF_ERROR(AwaitDeliveryForPull(session, client, *job));
-  GG_ASSIGN_OR_RETURN(const std::vector<Artifact> artifacts,
-                      FileClient(TransferOptions(session, client)).List(job->id()));
+  FileClient files(TransferOptions(session, client));
+  GG_ASSIGN_OR_RETURN(const std::vector<Artifact> artifacts, files.List(job->id()));
   const auto model = std::ranges::find(artifacts, kModelArtifact, &Artifact::name);
   if (model == artifacts.end()) {
     return absl::FailedPreconditionError(absl::StrCat("the coordinator has no model of job/",
@@ -113,13 +113,18 @@ absl::Status PullModelOf(Session& session, const std::string& name, const std::s
         absl::StrCat("--out ", out, ": the model is ", own.string(), "; keep its extension"));
   }
   if (path.has_parent_path()) GG_RETURN_IF_ERROR(platform::MakeFolder(path.parent_path()));
+  const bool is_final = job->state() == gossipgrad::v1::JOB_STATE_SUCCEEDED || model->is_final();
   if (!gap.empty()) {
     session.Warn(gap);
-  } else if (job->state() != gossipgrad::v1::JOB_STATE_SUCCEEDED && !model->is_final()) {
+  } else if (!is_final) {
     session.Warn("the job has not succeeded, so its files may be incomplete");
   }
   for (const std::string& warning : ScriptWarnings(*job)) session.Warn(warning);
-  return PullModel(session, client, *model, path, ShardsOf(*model, artifacts, job->restarts()));
+  GG_RETURN_IF_ERROR(
+      PullModel(session, client, *model, path, ShardsOf(*model, artifacts, job->restarts())));
+  // After an error, the coordinator merely keeps the job longer.
+  if (gap.empty() && is_final) files.NotePull(*model).IgnoreError();
+  return absl::OkStatus();
 }
 
 }  // namespace

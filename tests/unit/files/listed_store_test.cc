@@ -120,6 +120,13 @@ TEST_F(ListedStoreTest, TheLoadedSaveOutlastsTheNewestOneThatItsSuccessorReplace
   EXPECT_THAT(Names(), UnorderedElementsAre(Part(1), Part(3)));
 }
 
+TEST_F(ListedStoreTest, OlderSavesCountAsRoomForAModelButTheNewestDoesNot) {
+  Store(Make(Part(1), "a"));
+  Store(Make(Part(2), "b"));
+  EXPECT_EQ(Blocks(), 2);
+  EXPECT_EQ(store_->RoomForModel() / kBytes, 2);
+}
+
 TEST_F(ListedStoreTest, ASaveThatMayBeTornDisplacesNoGoodOne) {
   Store(Make(Part(1), "ab"));
   Offer last = Make(Part(2), "cd");

@@ -21,9 +21,7 @@ using testing::ElementsAre;
 class FileStoreTest : public testing::Test {
  protected:
   FileStoreTest() { Restart(); }
-  void Restart() {
-    store_ = FileStore::Open({.directory = folder_.In("files"), .max_bytes = 25'000}).value();
-  }
+  void Restart() { store_ = FileStore::Open(options_).value(); }
 
   static Artifact Checkpoint(uint64_t number, const std::string& content) {
     Artifact artifact;
@@ -47,6 +45,7 @@ class FileStoreTest : public testing::Test {
   }
 
   const TestFolder folder_;
+  FileStoreOptions options_ = {.directory = folder_.In("files"), .max_bytes = 25'000};
   std::unique_ptr<FileStore> store_;
 };
 
@@ -97,6 +96,14 @@ TEST_F(FileStoreTest, FilesGoWithTheirJobButSurviveAWrongStore) {
   EXPECT_THAT(Numbers(), ElementsAre(1));
   ASSERT_TRUE(store_->Collect({}).ok());
   EXPECT_THAT(Numbers(), ElementsAre());
+}
+
+TEST_F(FileStoreTest, AnUnknownJobsOnlyCopyOutlastsItsDays) {
+  ASSERT_TRUE(Store(1, "a").ok());
+  options_.keep_unknown = absl::ZeroDuration();
+  Restart();
+  ASSERT_TRUE(store_->Collect({}).ok());
+  EXPECT_THAT(Numbers(), ElementsAre(1));
 }
 
 TEST(UploadBudget, IsSpentOnlyByAnUploadThatSlowsTheSteps) {
