@@ -252,7 +252,7 @@ v1::Job JobWithoutWorkers(const ClusterState& state, const Job& job, History his
   out.set_reason(ShownReason(job));
   out.set_failure_code(static_cast<int>(job.failure));
   SetTime(job.created, &v1::Job::mutable_created, &out);
-  SetTime(job.started, &v1::Job::mutable_started, &out);
+  SetTime(job.first_started, &v1::Job::mutable_started, &out);
   SetTime(job.finished, &v1::Job::mutable_finished, &out);
   *out.mutable_progress() = ToProto(job.progress);
   if (job.result.has_value()) *out.mutable_result() = ToProto(*job.result);

@@ -552,9 +552,10 @@ struct Job {
   std::string reason;                                // a sentence
   absl::StatusCode failure = absl::StatusCode::kOk;  // of what failed the job
   absl::Time created = absl::InfinitePast();
-  absl::Time started = absl::InfinitePast();     // left PENDING
-  absl::Time downloaded = absl::InfinitePast();  // when a worker's download last advanced
-  absl::Time training = absl::InfinitePast();    // all workers prepared
+  absl::Time started = absl::InfinitePast();        // left PENDING
+  absl::Time first_started = absl::InfinitePast();  // no pause or restart resets it
+  absl::Time downloaded = absl::InfinitePast();     // when a worker's download last advanced
+  absl::Time training = absl::InfinitePast();       // all workers prepared
   absl::Time finished = absl::InfinitePast();
   // Since when it waits for workers, or has waited for its present ones; infinite future while it is paused.
   absl::Time waits_since = absl::InfinitePast();

@@ -57,6 +57,8 @@ class Pausing(ClusterTest):
             self.assertEqual(resumed["result"]["model_checksum"], straight["result"]["model_checksum"])
             self.assertEqual(resumed["result"]["train_loss"], straight["result"]["train_loss"])
             self.assertEqual(resumed["restarts"], 0)
+            self.assertIsNotNone(status["started"])
+            self.assertEqual(resumed["started"], status["started"])
 
     def test_progress_does_not_jump_back(self):
         """Neither when the coordinator dies nor after a pause."""

@@ -154,6 +154,7 @@ void JobApplier::operator()(const event::JobAssigned& e) const {
   state->last_view = std::max(state->last_view, e.view);
   job->state = JobState::kStarting;
   job->started = job->changed.scheduled = e.time;
+  if (job->first_started == absl::InfinitePast()) job->first_started = e.time;
   job->view = job->first_view = e.view;
   job->view_size = static_cast<Rank>(e.members.size());
   job->reason = absl::StrCat("preparing on ", CountWorkers(e.members.size()));

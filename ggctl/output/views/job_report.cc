@@ -281,19 +281,9 @@ void AddOutcome(const v1::Job& job, Page& page) {
   }
 }
 
-// A pause or a restart resets Job.started, but the curves and the events begin at the first start.
-JobReport FromFirstStart(JobReport report) {
-  v1::Job& job = report.job;
-  if (report.history.points().empty()) return report;
-  const auto& first_point = report.history.points(0).time();
-  if (!job.has_started() || SecondsIn(job, first_point) < 0) *job.mutable_started() = first_point;
-  return report;
-}
-
 }  // namespace
 
-std::string ReportToHtml(const JobReport& source) {
-  const JobReport report = FromFirstStart(source);
+std::string ReportToHtml(const JobReport& report) {
   const v1::Job& job = report.job;
   const std::vector<std::string> labels = LabelsOf(job);
   const std::vector<Chart::Mark> events = Marked(job, labels);

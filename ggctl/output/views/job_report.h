@@ -16,7 +16,7 @@ struct JobReport {
   std::string origin;                  // how the page was made, a sentence
 };
 
-std::string ReportToHtml(const JobReport& source);
+std::string ReportToHtml(const JobReport& report);
 
 }  // namespace gg
 
