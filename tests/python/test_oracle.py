@@ -66,6 +66,16 @@ def test_many_seeds_end_like_one_process(tmp_path, programs):
 
 
 @LONG
+def test_the_variants_of_adam_end_like_one_process(tmp_path):
+    programs = [
+        Program(seed, workers=8, optimizer=optimizer, learning_rate=1e-3, parts=parts)
+        for optimizer in ("nadam", "radam")
+        for seed, parts in enumerate([("columns", "rows"), ("experts", "periodic")])
+    ]
+    require_all_to_pass(programs, tmp_path, {})
+
+
+@LONG
 @pytest.mark.parametrize("programs", jobs_of(ALLREDUCE_SEEDS))
 def test_allreduce_meets_the_tolerances(tmp_path, programs):
     require_all_to_pass(list(map(for_allreduce, programs)), tmp_path, {"exchange.algorithm": "allreduce"})

@@ -34,12 +34,23 @@ def moves(weight, optimizer, gradients):
     return -torch.tensor(means).diff()
 
 
+@pytest.mark.parametrize("kind", [torch.optim.AdamW, torch.optim.RAdam])
 @pytest.mark.parametrize("signal", [0.05, 0.3, 3])
-def test_a_noisy_replica_moves_about_as_far_as_under_ddp(signal):
+def test_a_noisy_replica_moves_about_as_far_as_under_ddp(signal, kind):
     gradients = signal + torch.randn(300, 4, 2000, generator=torch.Generator().manual_seed(0))
-    ddp = moves(*adam(1), gradients.mean(1))[200:].mean().item()
-    assert moves(*adam(4), gradients[:, 0])[200:].mean() == pytest.approx(ddp, rel=0.15)
-    assert signal > 1 or moves(*adam(1), gradients[:, 0])[200:].mean() < 0.6 * ddp
+    ddp = moves(*adam(1, kind), gradients.mean(1))[200:].mean().item()
+    assert moves(*adam(4, kind), gradients[:, 0])[200:].mean() == pytest.approx(ddp, rel=0.15)
+    assert signal > 1 or moves(*adam(1, kind), gradients[:, 0])[200:].mean() < 0.6 * ddp
+
+
+@pytest.mark.parametrize("betas", [(0.9, 0.999), (0.5, 0.8), (0.9, 0.6)])
+def test_radam_keeps_the_length_of_the_steps_that_it_does_not_adapt(betas):
+    weight = torch.nn.Parameter(torch.zeros(4))
+    optimizer = torch.optim.RAdam([weight], 1.0, betas)
+    correction = SecondMoment(optimizer)
+    correction.workers, correction.is_mixed = 64, True
+    expected = moves(*adam(1, torch.optim.RAdam, betas=betas), torch.ones(40))
+    assert moves(weight, optimizer, torch.ones(40)).tolist() == pytest.approx(expected.tolist(), rel=0.02)
 
 
 @pytest.mark.parametrize("settings", [{}, {"betas": (0.9, 0.999)}, {"amsgrad": True}, {"fused": True}])
@@ -147,7 +158,7 @@ def test_other_optimizers_and_seldom_mixing_are_left_alone():
         gradients = torch.tensor([1.0, -1.0] * 5)
         return not moves(*adam(16, kind), gradients).equal(moves(*adam(1, kind), gradients))
 
-    assert corrected(torch.optim.Adam) and not corrected(torch.optim.NAdam)
+    assert corrected(torch.optim.Adam) and not corrected(torch.optim.Adamax)
     assert [workers_to_match(16, steps) for steps in (0, 1, 4, 64)] == [1, 8, 2, 1]
     assert not corrected(type("Plain", (torch.optim.AdamW,), {}))
 

@@ -27,6 +27,11 @@ _FILLED_WORKERS = 32  # A first moment counts as filled once it allows so many, 
 # away, so they return unchanged, and the host need not wait for the GPU to learn of the overflow.
 _SKIPPED_SCALE = 2.0**40
 ADAMS = (torch.optim.Adam, torch.optim.AdamW)  # a subclass may step in its own way
+_CORRECTED = (*ADAMS, torch.optim.RAdam)
+# NAdam spends half of a gradient at once, before the partners have diluted its square, so rare rows would lag.
+# smoothing.py therefore spreads its gradients as for so many workers, and the correction makes up for the rest.
+NADAM_SMOOTHED_WORKERS = 4
+_MIN_RADAM_LENGTH = 5  # RAdam divides by its second moment only once that averages more steps.
 
 
 def workers_to_match(workers: int, mix_steps: float) -> float:
@@ -38,11 +43,20 @@ def workers_to_match(workers: int, mix_steps: float) -> float:
 
 
 def corrects(optimizer: torch.optim.Optimizer, group: dict[str, Any]) -> bool:
-    return type(optimizer) in ADAMS and all(group["betas"])
+    """Returns whether that group needs no smoothing beside the correction."""
+    return type(optimizer) in _CORRECTED and all(group["betas"])
+
+
+def _is_adaptive(optimizer: torch.optim.Optimizer, beta2: float, step: float) -> bool:
+    """Returns whether that step, counted from 1, divides by the second moment."""
+    if not isinstance(optimizer, torch.optim.RAdam):
+        return True
+    averaged_steps: float = 2 / (1 - beta2) - 1 - 2 * step * beta2**step / (1 - beta2**step)
+    return averaged_steps > _MIN_RADAM_LENGTH
 
 
 class SecondMoment:
-    """Hooks into an Adam or AdamW, and leaves any other optimizer alone.
+    """Hooks into an Adam, AdamW, NAdam or RAdam, and leaves any other optimizer alone.
 
     Attributes:
     workers: the p to match.
@@ -56,7 +70,8 @@ class SecondMoment:
         self._scaled: list[tuple[list[torch.Tensor], Any]] = []  # second moments, with their factor
         self._filled: set[torch.Tensor] = set()  # step counts that need not be read again: that may wait for a GPU
         self._reached: dict[int, float] = {}  # by group: its highest scale so far, if its first step was seen here
-        if type(optimizer) in ADAMS:
+        self._smoothed_workers = NADAM_SMOOTHED_WORKERS if type(optimizer) is torch.optim.NAdam else 1
+        if type(optimizer) in (*_CORRECTED, torch.optim.NAdam):
             _migrate(optimizer)
             optimizer.register_load_state_dict_post_hook(self._after_load)
             optimizer.register_state_dict_pre_hook(self._restore)  # a signal may have interrupted the step
@@ -70,7 +85,7 @@ class SecondMoment:
 
     def _before_step(self, optimizer: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
         self._restore()  # the last step may have raised
-        if self.workers == 1:
+        if self.workers <= self._smoothed_workers:
             return None
         closure: Callable[[], Any] | None = next(iter(args[1:]), kwargs.get("closure"))
         with torch.enable_grad():
@@ -90,7 +105,9 @@ class SecondMoment:
             return
         # A new first moment says nothing of the gradient yet, so the scale grows as that fills. A weight without
         # one counts as one step old: the others may hold a partner's momentum, and need some correction.
-        scale = self.workers if len(weights) == len(stepping) else min(self.workers, 1 / beta1)
+        scale = self.workers / self._smoothed_workers
+        if len(weights) < len(stepping):
+            scale = min(scale, 1 / beta1) if _is_adaptive(optimizer, beta2, 1) else 1
         fills = dict.fromkeys(weights, 1.0)  # What each first moment is divided by, to stand for the gradient.
         young = [weight for weight in weights if optimizer.state[weight]["step"] not in self._filled]
         counts = [optimizer.state[weight]["step"] for weight in young]
@@ -102,7 +119,9 @@ class SecondMoment:
                 scale = min(scale, (steps + 1) ** 2)
             elif empty * scale > 1:
                 scale = 1 / empty
-            if empty * max(_FILLED_WORKERS, self.workers) <= 1:
+            if not _is_adaptive(optimizer, beta2, steps + 1):  # A higher rate would only lengthen the step.
+                scale = 1
+            elif empty * max(_FILLED_WORKERS, self.workers) <= 1:
                 self._filled.add(count)
         # What the first steps have collected at a lower scale has too much noise, which would slow a thousand later
         # steps. So when the scale grows, it is restated at the new one.

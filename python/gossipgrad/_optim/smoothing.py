@@ -16,7 +16,7 @@ import torch
 
 from .._base.dtensor import shard
 from .._base.errors import Warn
-from .adam_correction import corrects
+from .adam_correction import NADAM_SMOOTHED_WORKERS, corrects
 from .hooks import eager
 from .momentum import Mixed
 from .rare_rows import LINEAR, rare_share
@@ -45,6 +45,7 @@ class Smoothing:
         self.workers, self._warn = 1.0, warn
         self.averages = {} if averages is None else averages
         self._dtype = torch.bfloat16 if averages is None else torch.float32
+        self._max_workers = NADAM_SMOOTHED_WORKERS if type(optimizer) is torch.optim.NAdam else math.inf
         self._steps, self._searches = 0, False
         self._mixed: Mixed | None = None
         self._used_at: dict[torch.Tensor, int] = {}
@@ -60,7 +61,7 @@ class Smoothing:
     def begin_step(self, workers: float, mixed: Mixed | None) -> None:
         """`mixed` is None if the step has no fresh partners."""
         # A mixed momentum that nothing divides, as Muon's, holds the other workers' gradients already.
-        self.workers = 1 if mixed is Mixed.FIRST else workers
+        self.workers = 1 if mixed is Mixed.FIRST else min(workers, self._max_workers)
         self._mixed = mixed
 
     def _before_step(self, optimizer: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:

@@ -19,7 +19,7 @@ LABEL_NOISE = 0.5  # As a share of the error of the first weights.
 HELD_OUT_SAMPLES = 4096
 MOMENTUM = 0.9
 # The distance to the teacher in learning rates. Each optimizer covers most of it within a training.
-DISTANCES = {"sgd": 12, "sgd-momentum": 12, "adam": 12, "adamw": 12, "muon": 12, "rmsprop": 40}
+DISTANCES = {"sgd": 12, "sgd-momentum": 12, "adam": 12, "adamw": 12, "muon": 12, "rmsprop": 40, "nadam": 12, "radam": 2}
 MUON_STEP = 0.2  # The size of Muon's update of one weight, in learning rates.
 
 
@@ -258,6 +258,10 @@ class Task:
                 return [torch.optim.Adam(rest, rate)]
             case "adamw":
                 return [torch.optim.AdamW(rest, rate, betas=(0.9, 0.95))]
+            case "nadam":
+                return [torch.optim.NAdam(rest, rate)]
+            case "radam":
+                return [torch.optim.RAdam(rest, rate)]
             case "rmsprop":
                 return [torch.optim.RMSprop(rest, rate)]
             case "muon":
