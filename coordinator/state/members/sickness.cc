@@ -19,6 +19,9 @@ namespace {
 constexpr absl::Duration kGathering = absl::Seconds(1);
 // A member that is sick again and again is not helped by another model.
 constexpr int kMostRenewals = 3;
+constexpr char kRejectedAsDiverged[] =
+    "the other workers keep rejecting its model as too large or not finite: training has probably "
+    "diverged; lower the learning rate, or clip the gradients";
 
 // Refused by most of the others, and by two at least: of two workers that refuse each other nobody knows which one is sick.
 bool IsRefused(const Job& job, const JobMember& member) {
@@ -70,13 +73,11 @@ Decision RenewModels(const ClusterState& state, absl::Time now) {
     });
     if (sick.size() == members.size() || hopeless != sick.end()) {
       const Rank rank = hopeless != sick.end() ? *hopeless : sick.front();
-      const std::string& said = job.members[rank].sickness;
-      Decision decision =
-          FailJob(state, job,
-                  {rank, WorkerLoss::Way::kFailed,
-                   said.empty() ? "the other workers keep rejecting its model" : said,
-                   absl::StatusCode::kInternal},
-                  now);
+      // Its partners may notice before the member does.
+      const std::string& own = job.members[rank].sickness;
+      const std::string said = own.empty() ? kRejectedAsDiverged : own;
+      Decision decision = FailJob(
+          state, job, {rank, WorkerLoss::Way::kFailed, said, absl::StatusCode::kInternal}, now);
       // Unlike one that has failed it waits for what becomes of it.
       Tell(state, job.members[rank].worker.worker_id, command::Stop{job.id, said}, &decision);
       return decision;
