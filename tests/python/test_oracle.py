@@ -17,8 +17,9 @@ from oracle.programs import HABITS, LEARNING_RATES, OPTIMIZERS, PARTS, Program, 
 LONG = pytest.mark.long
 ALL_SEEDS = range(300)
 # Muon with a binarised layer; torch.func in bfloat16; -10000 in a table; rare rows and columns at 1e-5; experts with a
-# closure, copies and skipped steps; a NaN under RMSprop. Choose again after a change of draw().
-CI_SEEDS = (0, 2, 3, 7, 13, 237)
+# closure, copies and skipped steps; a worker that skips the first step; a NaN under RMSprop. Choose again after a
+# change of draw().
+CI_SEEDS = (0, 2, 3, 7, 13, 51, 237)
 ALLREDUCE_SEEDS = range(20)
 PROGRAMS_PER_JOB = 30
 SPOILED = Program(seed=0, workers=8, optimizer="sgd", learning_rate=1e-2, parts=("experts", "rows"))

@@ -21,6 +21,7 @@ from .._replica.training_checks import Sample
 from .._state.script_state import State
 
 _COUNTED_STEPS = 8  # whose updates tell which one is the last of a step
+_MAX_FIRST_SKIPS = 8  # After so many steps without optimizer.step(), the script's updates count as running no hook.
 
 
 class Mixing:
@@ -41,6 +42,7 @@ class Mixing:
         self._at_start: torch.Tensor | None = None  # the sample, until the step's end
         self._counts = deque([len(model.optimizers)], maxlen=_COUNTED_STEPS)  # of the updates in recent steps
         self._has_seen_update = False
+        self._steps_without_update = 0
         self._is_open = self._is_fresh = self._needs_moments = self.has_mixed = False
         self._can_hold_back = True
         self._depth = 0  # of calls of step(), which a wrapper nests
@@ -70,7 +72,10 @@ class Mixing:
         if self._updates:
             self._counts.append(self._updates)
         elif self._is_open and self._at_start is not None:
-            has_moved = not (self._has_seen_update and self._at_start.equal(self._sample.read()))
+            self._steps_without_update += 1
+            # The sample may miss an update that changes few weights.
+            runs_no_hook = not self._has_seen_update and self._steps_without_update > _MAX_FIRST_SKIPS
+            has_moved = runs_no_hook or not self._at_start.equal(self._sample.read())
             if any(self._state.replica.model.group.gather(has_moved)):
                 self._mix_weights()
         if self._at_start is not None:
