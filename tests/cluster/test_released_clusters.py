@@ -37,6 +37,9 @@ class ReleasedTest(ClusterTest):
         for job, recorded in team.recorded["jobs"].items():
             found = dict(leaves(json.loads(team.ggctl("describe", "job", job, "-o", "json", user="ada"))))
             expected = {path: value for path, value in leaves(recorded) if not path.endswith(("/reason", "/message"))}
+            # The releases show the last start, and none while a job is paused.
+            if last_start := expected.pop("/status/started"):
+                self.assertLessEqual(found["/status/started"], last_start, job)
             changed = {path: (value, found.get(path)) for path, value in expected.items() if found.get(path) != value}
             self.assertEqual(changed, {}, job)
         self.assertEqual((team.pull("done") / "model.pt").read_text(), "weights\n")
