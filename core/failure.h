@@ -24,7 +24,7 @@ enum class FailureCause : uint8_t {
   kPeer = 7,         // Another member is silent or gone.
   kProgram = 8,      // The user's program has failed or hangs, and might not on another try.
   kProgramPeer = 9,  // It has failed because another of its ranks has ended.
-  kSave = 10,        // The checkpoint to restore has corrupt or missing blocks.
+  kSave = 10,        // The checkpoint has bad blocks, or a DDP program has failed on its files.
 };
 
 enum class FailurePhase : uint8_t {

@@ -421,8 +421,8 @@ struct Complaint {
 struct SaveHistory {
   JobCheckpoint loaded = {};            // The last that a start has loaded; without a name, none.
   std::set<std::string> skipped = {};   // No start takes these.
-  std::set<std::string> suspects = {};  // Those of them without which no start has succeeded yet.
-  std::set<std::string> cleared = {};   // The program has failed alike without these.
+  std::set<std::string> suspects = {};  // Starts have failed on these, and none has succeeded since.
+  std::set<std::string> cleared = {};   // Skipping these has not helped.
   std::string error = {};               // On the last suspect, without its digits.
   friend bool operator==(const SaveHistory&, const SaveHistory&) = default;
 };
