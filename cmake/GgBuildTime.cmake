@@ -46,7 +46,7 @@ set(GG_HEADERS_base
 set(GG_HEADERS_grpc ${GG_HEADERS_base} <google/protobuf/message.h> <grpcpp/grpcpp.h>)
 
 # gg_batch(OUT NAME SOURCE...): in a unity build, OUT is one generated file that includes all sources; otherwise it is
-# the sources. For CUDA, which CMake 3.25 does not batch, and where headers take most of nvcc's time.
+# the sources. For sources with options of their own, which CMake does not batch.
 function(gg_batch out name)
   set(${out} ${ARGN} PARENT_SCOPE)
   if(CMAKE_UNITY_BUILD)

@@ -1,6 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
 # Whether the CUDA toolkit can build the NVIDIA device, and for which GPUs. Functions only, so that `cmake -P` can test them.
 
+# gg_cuda_host_compiler(OUT NVCC COMPILER...): sets OUT to the first of these compilers that NVCC accepts, or to nothing.
+# nvcc refuses a GCC that is newer than itself. Objects of an older GCC link with those of a newer one.
+function(gg_cuda_host_compiler out nvcc)
+  set(${out} "")
+  foreach(name IN LISTS ARGN)
+    unset(compiler)
+    find_program(compiler "${name}" NO_CACHE)
+    if(compiler)
+      execute_process(COMMAND "${nvcc}" -ccbin "${compiler}" -E -x cu /dev/null RESULT_VARIABLE refused OUTPUT_QUIET ERROR_QUIET TIMEOUT 60)
+      if(NOT refused)
+        set(${out} "${compiler}")
+        break()
+      endif()
+    endif()
+  endforeach()
+  return(PROPAGATE ${out})
+endfunction()
+
 # Sets `out` to why this toolkit and these headers cannot build the device, with the remedy; empty if they can.
 function(gg_cuda_obstacle out toolkit_version toolkit_includes cudnn_include)
   set(${out} "" PARENT_SCOPE)

@@ -10,7 +10,12 @@ option(GG_WERROR "Treat warnings as errors; .ci/run and the developer presets tu
 option(GG_UNOPTIMIZED "Compile the product at -O0, for a build whose programs run only for seconds" OFF)
 option(GG_PRECOMPILE "Precompile third-party headers for the tests" ${CMAKE_UNITY_BUILD})
 
-set(CMAKE_CXX_STANDARD 20)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
+  message(FATAL_ERROR "GossipGraD needs GCC 16, but ${CMAKE_CXX_COMPILER} is ${CMAKE_CXX_COMPILER_VERSION}. Set CXX to a newer one "
+                      "and delete ${CMAKE_BINARY_DIR}, or build in the conda environment of environment.yml (docs/install.md).")
+endif()
+set(CMAKE_CXX_STANDARD 23)
+set(CMAKE_CUDA_STANDARD 20)  # nvcc knows no later one, so the headers that a .cu file includes keep to it
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
@@ -52,12 +57,14 @@ if(GG_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
     list(PREPEND CMAKE_CXX_COMPILER_LAUNCHER "${CMAKE_CURRENT_LIST_DIR}/fail-on-cached-warning")
   endif()
 endif()
-# mold links the gRPC binaries several times faster. GCC and clang know it from version 12.1.
+# mold links the gRPC binaries several times faster.
 find_program(GG_MOLD mold)
-if(GG_MOLD AND NOT GG_IN_CONDA AND CMAKE_CXX_COMPILER_ID MATCHES "^(GNU|Clang)$"
-   AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 12.1)
-  add_link_options(-fuse-ld=mold)
+if(GG_MOLD AND NOT GG_IN_CONDA)
+  set(CMAKE_LINKER_TYPE MOLD)
 endif()
+
+# Debian's Abseil includes <ciso646>, which libstdc++ answers with a #warning.
+add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-Wno-cpp>)
 
 # Carried by gg_library/gg_test/gg_binary only, so that third-party targets keep their own flags.
 add_library(gg_compile_settings INTERFACE)
@@ -66,9 +73,7 @@ target_include_directories(gg_compile_settings INTERFACE
 set(warnings
   -Wall -Wextra -Wshadow -Wnon-virtual-dtor -Woverloaded-virtual -Wno-unused-parameter
   $<$<BOOL:${GG_WERROR}>:-Werror>
-  $<$<CXX_COMPILER_ID:Clang>:-Wthread-safety>
-  # GCC 12 reports std::string::insert(0, "x") as overlapping (GCC bug 105651).
-  $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)
+  $<$<CXX_COMPILER_ID:Clang>:-Wthread-safety>)
 # Some libraries bring -pthread along, and a precompiled header fits only if all or none have it.
 target_compile_options(gg_compile_settings INTERFACE "$<$<COMPILE_LANGUAGE:CXX>:-pthread;${warnings}>")
 # With __FILE__ relative to the checkout, ccache serves one checkout's objects to another.

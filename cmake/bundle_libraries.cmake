@@ -2,9 +2,7 @@
 # Install step of the wheel (GgInstall.cmake): copies every library that the programs of programs_dir link, except glibc's,
 # into libraries_dir. This is no job for auditwheel, because `pip install .` must give the same self-contained result and
 # has no step after the build. `compiled_in` has a file of each library that is part of the programs themselves.
-if(POLICY CMP0207)
-  cmake_policy(SET CMP0207 NEW)
-endif()
+cmake_policy(VERSION 4.4)
 file(GET_RUNTIME_DEPENDENCIES
      EXECUTABLES "${programs_dir}/ggctl" "${programs_dir}/gg-coordinator" "${programs_dir}/gg-worker"
      RESOLVED_DEPENDENCIES_VAR libraries

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # `cmake -S kernels -B build/kernels` builds the devices and their tests alone: neither gRPC nor a network.
 if(NOT COMMAND gg_library)
-  cmake_minimum_required(VERSION 3.25)
+  cmake_minimum_required(VERSION 4.4)
   project(gossipgrad_kernels LANGUAGES C CXX)
   enable_testing()
   set(GG_COMPONENTS "core;platform;model;kernels;worker/arena;worker/nn;worker/optim;bench/kernels;tests/support/cuda_on_host;tests/conformance")

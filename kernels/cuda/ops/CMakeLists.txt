@@ -3,8 +3,6 @@
 set(kernels
     batch_norm.cu bias.cu binary.cu dropout.cu layer_norm.cu loss.cu loss_scale.cu lrn.cu moves.cu padding.cu pooling.cu reduce.cu
     shape_ops.cu softmax.cu tensors.cu unary.cu vectors.cu)
-list(TRANSFORM kernels PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/")
-gg_batch(kernels kernels.cu ${kernels})
 gg_library(kernels/cuda/ops
   SRCS
     ${kernels}

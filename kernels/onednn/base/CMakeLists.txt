@@ -3,8 +3,6 @@ set(vector_sources batch_avx512.cc batch_avx2.cc direct_loops.cc pool_loops.cc s
 gg_hot_sources(${vector_sources} narrow_winograd.cc)
 # They leave fused multiply-adds to the compiler.
 set_property(SOURCE direct_loops.cc winograd_avx512.cc winograd_avx2.cc APPEND PROPERTY COMPILE_OPTIONS -ffp-contract=fast)
-# GCC 12 takes its own _mm512_undefined_ps() for a mistake of ours.
-set_property(SOURCE batch_avx512.cc slivers.cc APPEND PROPERTY COMPILE_OPTIONS -Wno-uninitialized -Wno-maybe-uninitialized)
 # Its last vectors are wider than some processors', and leave no file.
 set_property(SOURCE pool_loops.cc APPEND PROPERTY COMPILE_OPTIONS -Wno-psabi)
 set(sources context.cc sgemm.cc batch_kernels.cc narrow_winograd.cc product.cc winograd.cc winograd_shape.cc ${vector_sources})

@@ -3,7 +3,7 @@
 here := tests/support/mock_cuda
 wheels := $(realpath $(shell $(PYTHON) -I -c "import sysconfig; print(sysconfig.get_path('purelib'))"))
 includes := nvidia/cu13 nvidia/nccl torch triton/backends/nvidia
-options := -std=c++20 -fPIC -Wall -Wextra -I$(CURDIR) $(includes:%=-isystem $(wheels)/%/include)
+options := -std=c++23 -fPIC -Wall -Wextra -I$(CURDIR) $(includes:%=-isystem $(wheels)/%/include)
 compile := $(shell command -v ccache) $(CXX) $(options) -O1 -c
 common := $(wildcard $(here)/*.h) core/sync.h $(here)/Makefile
 runtime := $(filter-out %/operators.cc,$(wildcard $(here)/*.cc))

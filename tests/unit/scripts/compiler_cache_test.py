@@ -9,7 +9,7 @@ import tempfile
 import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
-PROJECT = f"""cmake_minimum_required(VERSION 3.25)
+PROJECT = f"""cmake_minimum_required(VERSION 4.4)
 project(small CXX)
 include({ROOT}/cmake/GgOptions.cmake)
 add_library(small a.cc)

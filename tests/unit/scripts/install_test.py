@@ -57,7 +57,7 @@ class CudaToolkit(unittest.TestCase):
             "cudnn/cudnn_version.h": f"#define CUDNN_MAJOR {cudnn}\n",
             "FindCUDAToolkit.cmake": f"set(CUDAToolkit_FOUND ON)\nset(CUDAToolkit_VERSION {cuda})\n"
                                      f"set(CUDAToolkit_INCLUDE_DIRS {self.folder}/toolkit)\n",
-            "CMakeLists.txt": "cmake_minimum_required(VERSION 3.25)\nproject(probe CXX)\n"
+            "CMakeLists.txt": "cmake_minimum_required(VERSION 4.4)\nproject(probe CXX)\n"
                               f'set(CMAKE_MODULE_PATH {self.folder} "{ROOT}/cmake")\n'
                               'include(GgDependencies)\nmessage(STATUS "CUDA is ${GG_HAVE_CUDA}")\n',
         }
@@ -79,7 +79,7 @@ class CudaToolkit(unittest.TestCase):
 
     def plan(self, wanted, supported, local=""):
         script = self.folder / "plan.cmake"
-        script.write_text(f'cmake_minimum_required(VERSION 3.25)\ninclude("{ROOT}/cmake/GgCuda.cmake")\n'
+        script.write_text(f'cmake_minimum_required(VERSION 4.4)\ninclude("{ROOT}/cmake/GgCuda.cmake")\n'
                           f'gg_cuda_code(X "{wanted}" "{supported}" "{local}")\n'
                           'message("${X_MACHINE}|${X_PTX}|${X_OBSTACLE}")\n')
         return call("cmake", "-P", script).stderr.strip()

@@ -12,7 +12,7 @@ import unittest
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 UNTYPED = "def twice(x):\n    return 2 * x\n"
 MISNAMED = "class lower_case {};\n"
-PROJECT = """cmake_minimum_required(VERSION 3.25)
+PROJECT = """cmake_minimum_required(VERSION 4.4)
 project(small CXX)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 file(GLOB_RECURSE sources core/*.cc tests/*.cc)
