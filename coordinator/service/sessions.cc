@@ -141,6 +141,9 @@ gossipgrad::v1::CoordinatorMessage Sessions::MessageFor(Session& session,
     message = ToWire(*write);
   } else if (const auto* probe = std::get_if<command::Probe>(&order.body)) {
     message = ToWire(*probe);
+  } else if (const auto* taken = std::get_if<command::CheckpointTaken>(&order.body)) {
+    message.mutable_checkpoint_taken()->set_job_id(taken->job_id);
+    message.mutable_checkpoint_taken()->set_number(taken->number);
   } else if (const auto* announce = std::get_if<command::Announce>(&order.body)) {
     message.mutable_announce()->set_host(announce->host);
   } else if (const auto* find = std::get_if<command::FindCheckpoint>(&order.body)) {

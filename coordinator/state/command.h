@@ -61,7 +61,11 @@ struct Stop {
 struct WriteModel {
   std::string job_id;
 };
-// These three are as on the wire.
+// These four are as on the wire.
+struct CheckpointTaken {
+  std::string job_id;
+  uint64_t number = 0;
+};
 struct Probe {
   std::vector<std::string> peers, addresses;
   absl::Duration timeout;
@@ -86,7 +90,8 @@ namespace gg {
 struct Command {
   using Body = std::variant<command::Welcome, command::Assign, command::Begin, command::NewView,
                             command::Stop, command::WriteModel, command::Ready, command::HangUp,
-                            command::Probe, command::Announce, command::FindCheckpoint>;
+                            command::Probe, command::Announce, command::FindCheckpoint,
+                            command::CheckpointTaken>;
   uint64_t session = 0;
   std::string worker_id;
   Body body;

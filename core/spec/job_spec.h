@@ -213,6 +213,7 @@ struct CheckpointSpec {
   double wait_seconds = 300;        // for a worker that has the newest
   std::string resume_job = {};      // id of the job whose uploads fill resume_from; "" = none
   double save_wait_seconds = 1800;  // for the next checkpoint, by a stop that can wait
+  double time_share = 0;            // of the job's time, for checkpoints by the clock; 0 = none
   friend bool operator==(const CheckpointSpec&, const CheckpointSpec&) = default;
 };
 
@@ -228,7 +229,7 @@ struct ScriptSpec {
   int64_t processes = 0;          // that each worker starts, as torchrun does; 0 = just the command
   bool ddp = false;               // an unchanged DDP program, whose process group spans the workers
   std::string archive = {};       // SHA-256 of the uploaded directory that it runs in; "" = none
-  std::string mismatch = "warn";  // warn | fail | ignore
+  std::string mismatch = "fail";  // fail | warn | ignore
   std::string setup = {};         // a shell command that runs once on each machine; "" = none
   std::vector<std::string> secrets = {};  // names of variables whose values travel beside the spec
   bool use_step_timeout = false;          // step_timeout_seconds also applies with `ddp`

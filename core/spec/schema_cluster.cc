@@ -298,6 +298,9 @@ std::vector<Field> ClusterFields() {
             From(0, 31536000),
             "How long a pause, a drain or a resize waits for the next checkpoint before it stops "
             "the job anyway."),
+      Float("spec.checkpoint.time_share", GG_REF(checkpoint.time_share), "", From(0, 1),
+            "Share of the job's time that checkpoints by the clock may take; 0 = there are none. "
+            "`ggctl` sets 0.02 unless the job sets `every_epochs` or `every_steps`."),
 
       Words("spec.script.command", GG_REF(script.command),
             "The program and its arguments: `[python, train.py, --epochs, 3]`. A single string is "

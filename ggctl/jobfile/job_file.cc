@@ -103,7 +103,7 @@ bool IsLaterAddition(absl::string_view path) {
          path == "spec.script.mismatch" || path == "spec.script.setup" ||
          path == "spec.script.secrets" || path == "spec.workers.max_seconds" ||
          path == "spec.workers.dedicated" || path == "spec.checkpoint.save_wait_seconds" ||
-         path == "spec.script.use_step_timeout";
+         path == "spec.script.use_step_timeout" || path == "spec.checkpoint.time_share";
 }
 
 class Reader {

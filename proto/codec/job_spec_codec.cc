@@ -106,7 +106,7 @@ namespace v1 = gossipgrad::v1;
   X(every_steps)                   \
   X(keep)                          \
   X(resume_from)                   \
-  X(restarts) X(replicas) X(upload) X(wait_seconds) X(resume_job) X(save_wait_seconds)
+  X(restarts) X(replicas) X(upload) X(wait_seconds) X(resume_job) X(save_wait_seconds) X(time_share)
 #define GG_SCRIPT_FIELDS(X, L) \
   L(command)                   \
   X(directory)                 \

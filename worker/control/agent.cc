@@ -332,6 +332,8 @@ class StreamAgent final : public Agent {
         return handler_.OnProbe(message.probe());
       case CoordinatorMessage::kFindCheckpoint:
         return handler_.OnFindCheckpoint(message.find_checkpoint());
+      case CoordinatorMessage::kCheckpointTaken:
+        return handler_.OnCheckpointTaken(message.checkpoint_taken());
       case CoordinatorMessage::kAnnounce:
         return handler_.OnAnnounce(message.announce());
       case CoordinatorMessage::kReadLog:

@@ -35,6 +35,7 @@ class ControlHandler {
   virtual void OnRegistered(const gossipgrad::v1::Registered& registered) = 0;
   virtual void OnReady() {}
   virtual void OnFindCheckpoint(const gossipgrad::v1::FindCheckpoint&) {}
+  virtual void OnCheckpointTaken(const gossipgrad::v1::CheckpointTaken&) {}
   virtual void OnAnnounce(const gossipgrad::v1::Announce&) {}
   virtual void OnAssign(const gossipgrad::v1::Assign& assign) = 0;
   virtual void OnBegin(const gossipgrad::v1::Begin& begin) = 0;

@@ -560,6 +560,9 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
   void OnWriteModel(const gossipgrad::v1::WriteModel& order) override {
     runner_->orders().WriteModel(order);
   }
+  void OnCheckpointTaken(const gossipgrad::v1::CheckpointTaken& taken) override {
+    runner_->orders().CheckpointTaken(taken);
+  }
   void OnStop(const gossipgrad::v1::Stop& stop) override {
     runner_->orders().Stop(stop);
     if (!stop.has_outcome() || console_ == nullptr) return;

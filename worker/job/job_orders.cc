@@ -75,6 +75,17 @@ void JobOrders::WriteModel(const gossipgrad::v1::WriteModel& order) {
   NotifyLocked();
 }
 
+void JobOrders::CheckpointTaken(const gossipgrad::v1::CheckpointTaken& taken) {
+  MutexLock lock(&monitor_.mu);
+  if (!job_.has_value() || job_->id != taken.job_id()) return;
+  job_->last_checkpoint = std::max(job_->last_checkpoint, taken.number());
+}
+
+uint64_t JobOrders::last_checkpoint() const {
+  MutexLock lock(&monitor_.mu);
+  return job_.has_value() ? job_->last_checkpoint : 0;
+}
+
 void JobOrders::Registered(absl::Duration lease) {
   MutexLock lock(&monitor_.mu);
   lease_ = lease;

@@ -39,6 +39,7 @@ class JobOrders {
   void NewView(const gossipgrad::v1::NewView& order);
   void Stop(const gossipgrad::v1::Stop& stop);
   void WriteModel(const gossipgrad::v1::WriteModel& order);
+  void CheckpointTaken(const gossipgrad::v1::CheckpointTaken& taken);
   // Whether there is a coordinator that could order anything; `lease`: for how long it lets a worker be silent.
   void Registered(absl::Duration lease);
   void Disconnected();
@@ -67,6 +68,7 @@ class JobOrders {
   bool ending() const;               // Shutdown was called
   bool suspended() const;            // the job at hand ends here, and keeps what it has reached
   bool leaves_in_order() const;      // it ends here, and the other members may continue
+  uint64_t last_checkpoint() const;  // the highest number in a CheckpointTaken; 0 = none
   void KeepState();                  // keeps_state() from now on
   void AllowHandover(bool allowed);  // HandOver does nothing otherwise
   void SetInterrupt(JobInterrupt interrupt);
@@ -110,6 +112,7 @@ class JobOrders {
     bool released = false;                             // nobody needs this worker's links any more
     std::optional<gossipgrad::v1::NewView> next_view;  // ordered, not taken yet
     absl::Status stop;
+    uint64_t last_checkpoint = 0;
     bool failed_here = false;
     bool keeps_state = false;
     bool suspended = false;

@@ -201,6 +201,8 @@ void SimDaemon::Take(uint64_t stream, const CoordinatorMessage& order) {
       return orders.Begin(order.begin());
     case CoordinatorMessage::kNewView:
       return orders.NewView(order.new_view());
+    case CoordinatorMessage::kCheckpointTaken:
+      return orders.CheckpointTaken(order.checkpoint_taken());
     case CoordinatorMessage::kWriteModel:
       return orders.WriteModel(order.write_model());
     case CoordinatorMessage::kStop:

@@ -81,6 +81,8 @@ std::string Show(const Command& command) {
     return absl::StrCat(to, "Stop ", stop->job_id, stop->save ? " and save: " : ": ", stop->reason,
                         "\n");
   }
+  if (const auto* taken = std::get_if<command::CheckpointTaken>(&command.body))
+    return absl::StrCat(to, "CheckpointTaken ", taken->number, "\n");
   if (std::holds_alternative<command::WriteModel>(command.body)) return to + "WriteModel\n";
   return absl::StrCat(to, "HangUp ", std::get<command::HangUp>(command.body).why.ToString(), "\n");
 }
