@@ -6,8 +6,8 @@ channels:
   - conda-forge
   - nodefaults
 dependencies:
-  - cxx-compiler
-  - cmake >=3.25
+  - gxx 16.*
+  - cmake >=4.4
   - ninja
   - pkg-config
   - ccache

@@ -50,6 +50,14 @@ if(SKBUILD)
   return()
 endif()
 
+# Debian's C++ library is older than the compiler's. The loader ignores $ORIGIN in a program that has a file capability.
+if(NOT GG_IN_CONDA)
+  execute_process(COMMAND "${CMAKE_CXX_COMPILER}" -print-file-name=libstdc++.so OUTPUT_VARIABLE library OUTPUT_STRIP_TRAILING_WHITESPACE)
+  file(REAL_PATH "${library}" library)
+  install(FILES "${library}" DESTINATION lib/gossipgrad RENAME libstdc++.so.6)
+  set_property(TARGET ${programs} APPEND PROPERTY INSTALL_RPATH "$ORIGIN/../lib/gossipgrad" /usr/lib/gossipgrad)
+endif()
+
 # Some Kubernetes clusters mount the driver here and rely on LD_LIBRARY_PATH, which the loader ignores once the image's
 # gg-worker gains its file capability. DT_RPATH still counts then, also for what the driver opens.
 if(GG_HAVE_CUDA)

@@ -11,8 +11,8 @@ option(GG_UNOPTIMIZED "Compile the product at -O0, for a build whose programs ru
 option(GG_PRECOMPILE "Precompile third-party headers for the tests" ${CMAKE_UNITY_BUILD})
 
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
-  message(FATAL_ERROR "GossipGraD needs GCC 16, but ${CMAKE_CXX_COMPILER} is ${CMAKE_CXX_COMPILER_VERSION}. Set CXX to a newer one "
-                      "and delete ${CMAKE_BINARY_DIR}, or build in the conda environment of environment.yml (docs/install.md).")
+  message(FATAL_ERROR "GossipGraD needs GCC 16, but ${CMAKE_CXX_COMPILER} is ${CMAKE_CXX_COMPILER_VERSION}. Put a newer one on the PATH "
+                      "(docs/install.md), and delete ${CMAKE_BINARY_DIR}.")
 endif()
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CUDA_STANDARD 20)  # nvcc knows no later one, so the headers that a .cu file includes keep to it

@@ -48,6 +48,7 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - run: scripts/install-toolchain /opt/toolchain && echo /opt/toolchain/bin >>"$GITHUB_PATH"
       - uses: actions/cache/restore@v5
         with:
           path: /var/cache/ccache

@@ -9,8 +9,10 @@ ARG PROGRAMS=source
 
 FROM ${BASE_IMAGE} AS source
 WORKDIR /src
-COPY scripts/packages scripts/install-deps scripts/lib.sh scripts/
-RUN scripts/install-deps build deb
+COPY scripts/packages scripts/install-deps scripts/install-toolchain scripts/lib.sh scripts/
+COPY --from=docker.io/mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
+RUN scripts/install-deps build deb && scripts/install-toolchain /opt/toolchain
+ENV PATH=/opt/toolchain/bin:${PATH}
 COPY . .
 RUN CMAKE_ARGS=-DGG_WITH_CUDA=OFF scripts/package deb && mv dist /package
 

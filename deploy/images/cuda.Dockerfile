@@ -16,8 +16,10 @@ RUN --mount=type=bind,source=deploy/images,target=/setup/images --mount=type=sec
 
 FROM libraries AS source
 WORKDIR /src
-COPY scripts/packages scripts/install-deps scripts/lib.sh scripts/
-RUN scripts/install-deps build deb
+COPY scripts/packages scripts/install-deps scripts/install-toolchain scripts/lib.sh scripts/
+COPY --from=docker.io/mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
+RUN scripts/install-deps build deb && scripts/install-toolchain /opt/toolchain
+ENV PATH=/opt/toolchain/bin:${PATH}
 RUN --mount=type=bind,source=deploy/images,target=/setup/images --mount=type=secret,id=certificates \
     /setup/images/install-nvidia /usr/local/cuda nvidia-cuda-nvcc==13.0.88 nvidia-cuda-crt==13.0.88 nvidia-nvvm==13.0.88 \
     nvidia-cuda-runtime==13.0.96 nvidia-cuda-cccl==13.0.85
