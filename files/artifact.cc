@@ -88,7 +88,8 @@ std::vector<Artifact> NewestUnconfirmedParts(const std::vector<Artifact>& artifa
 }
 
 bool IsOutput(const Artifact& artifact) {
-  return artifact.name() == kModelArtifact || artifact.name().starts_with(kShardPrefix);
+  return artifact.name() == kModelArtifact || artifact.name() == kFilesArtifact ||
+         artifact.name().starts_with(kShardPrefix);
 }
 
 const google::protobuf::RepeatedPtrField<Artifact::File>& OwnFilesOf(const Artifact& artifact) {

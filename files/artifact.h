@@ -27,6 +27,7 @@ namespace gg {
 using gossipgrad::v1::Artifact;
 
 inline constexpr char kModelArtifact[] = "model";
+inline constexpr char kFilesArtifact[] = "files";  // What a script has saved.
 // With a job's restarts, a dot and a rank, it names the output files that no lower rank has.
 inline constexpr char kShardPrefix[] = "shard-";
 inline constexpr uint64_t kMaxChunkBytes = 3 << 20;  // within the coordinator's limit of a message
@@ -56,7 +57,7 @@ std::vector<Artifact> NewestUnconfirmedParts(const std::vector<Artifact>& artifa
 inline bool IsListed(const Artifact& artifact) {
   return !artifact.list().empty();
 }
-// Returns whether it is a model, or a shard of one.
+// Returns whether it is a model, a shard of one, or a script's files.
 bool IsOutput(const Artifact& artifact);
 // Returns the files that travel in chunks: the list, or those of a packed artifact.
 const google::protobuf::RepeatedPtrField<Artifact::File>& OwnFilesOf(const Artifact& artifact);

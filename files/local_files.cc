@@ -141,7 +141,13 @@ void LocalFiles::MarkKept(const FileTree& start) {
   }
 }
 
+void LocalFiles::AddStored(const FileList::Entry& entry) {
+  sources_.emplace_back();
+  *list_.add_entries() = entry;
+}
+
 absl::Status LocalFiles::ReadBlock(const FileBlock& block, std::string& data) const {
+  if (!HasBlock(block.hash)) return absl::DataLossError("the coordinator has lost a stored file");
   const Place& place = places_.at(block.hash);
   absl::Status status = place.copy_offset < 0
                             ? ReadAt(sources_[place.entry], place.offset, block.bytes, data)

@@ -56,6 +56,9 @@ class LocalFiles {
   // Sets is_kept for the files that have the stamp which they had in `start`.
   void MarkKept(const FileTree& start);
 
+  // Lists a file that is not on this disk. The coordinator must have its blocks.
+  void AddStored(const FileList::Entry& entry);
+
   bool HasBlock(const std::string& hash) const { return places_.contains(hash); }
   // kDataLoss: its file has changed, and there is no copy.
   absl::Status ReadBlock(const FileBlock& block, std::string& data) const;

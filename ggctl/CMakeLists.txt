@@ -22,7 +22,7 @@ gg_library(ggctl
        # These do not.
        checks/doctor_cluster.cc checks/doctor_tls.cc checks/job_checks.cc checks/model_checks.cc checks/script_checks.cc client/client.cc
        client/contexts.cc client/follow_logs.cc client/job_follower.cc client/job_log.cc client/job_parts.cc client/kubectl.cc
-       client/script_console.cc client/selector.cc client/session.cc client/transfers.cc commands/verb_table.cc compare/compare_html.cc
+       client/run_directory.cc client/script_console.cc client/script_files_pull.cc client/selector.cc client/session.cc client/transfers.cc commands/verb_table.cc compare/compare_html.cc
        compare/compare_output.cc compare/compare_plan.cc compare/compare_text.cc compare/comparison.cc exit_code.cc input/job_checkpoints.cc
        input/model_facts.cc input/new_job.cc output/cells.cc output/changed_job.cc output/format.cc output/job_json.cc output/json_columns.cc output/json_path.cc
        output/list_printer.cc output/out_file.cc output/pager.cc output/progress.cc output/tables.cc output/terminal.cc

@@ -65,8 +65,11 @@ absl::StatusOr<JobFileFacts> FileFactsOf(CoordinatorLoop& loop, const std::strin
       loop, [job_id](const ClusterState& state) -> absl::StatusOr<JobFileFacts> {
         const Job* const job = FindJobById(state, job_id);
         if (job == nullptr) return NoSuchJob(job_id);
-        // The workers of a failed job may still be saving what it has reached.
-        const absl::Duration grace = absl::Hours(job->state == JobState::kFailed ? 1 : 0);
+        // The workers of such a job may still be saving what it has reached.
+        const bool saves_on_cancel = job->spec.checkpoint.upload && !job->spec.script.ddp;
+        const bool saves = job->state == JobState::kFailed ||
+                           (job->state == JobState::kCancelled && saves_on_cancel);
+        const absl::Duration grace = absl::Hours(saves ? 1 : 0);
         const uint64_t saved_view =
             job->checkpoints.empty() ? 0 : IdOf(job->checkpoints.back().name).view;
         const bool has_heir = std::ranges::any_of(state.jobs, [&](const auto& other) {
@@ -200,8 +203,9 @@ absl::StatusOr<UploadingJob> FileServiceImpl::Authorize(const grpc::ServerContex
   } else {
     // Workers may share a certificate, so only the token says whose job it is.
     GG_ASSIGN_OR_RETURN(const JobFileFacts own, FileFactsOf(*loop_, access.job_id()));
+    const bool is_resumable = !IsOutput(artifact) || artifact.name() == kFilesArtifact;
     const bool is_input = is_archive ? artifact.name() == own.archive
-                                     : artifact.job_id() == own.resume_job && !IsOutput(artifact);
+                                     : artifact.job_id() == own.resume_job && is_resumable;
     const bool delivers_model =
         own.has_failed && (artifact.name().empty() || (use == Use::kWrite && IsOutput(artifact)));
     const std::optional<CheckpointPart> part = ParsePartName(artifact.name());

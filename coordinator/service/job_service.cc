@@ -10,6 +10,7 @@
 #include "coordinator/service/file_service.h"
 #include "coordinator/service/watch_stream.h"
 #include "coordinator/service/wire.h"
+#include "core/spec/keeping.h"
 #include "core/spec/validate.h"
 #include "proto/codec/job_spec_codec.h"
 #include "proto/codec/version.h"
@@ -87,6 +88,7 @@ grpc::ServerUnaryReactor* JobServiceImpl::SubmitJob(grpc::CallbackServerContext*
                                                     v1::SubmitJobResponse* response) {
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
   JobSpec spec = FromProto(request->spec());
+  if (loop_->options().files == nullptr) DropUploadedDefaults(&spec);
   std::vector<FieldError> errors = Check(*request, spec);
   if (NeedsFiles(spec) && loop_->options().files == nullptr)
     errors.push_back({spec.checkpoint.upload ? "spec.checkpoint.upload" : "spec.script.archive",

@@ -419,11 +419,12 @@ struct Complaint {
 
 // What the job's starts have shown about its checkpoints, by name (recovery/save_history.h).
 struct SaveHistory {
-  JobCheckpoint loaded = {};            // The last that a start has loaded; without a name, none.
-  std::set<std::string> skipped = {};   // No start takes these.
-  std::set<std::string> suspects = {};  // Starts have failed on these, and none has succeeded since.
-  std::set<std::string> cleared = {};   // Skipping these has not helped.
-  std::string error = {};               // On the last suspect, without its digits.
+  JobCheckpoint loaded = {};           // The last that a start has loaded; without a name, none.
+  std::set<std::string> skipped = {};  // No start takes these.
+  std::set<std::string> suspects =
+      {};                              // Starts have failed on these, and none has succeeded since.
+  std::set<std::string> cleared = {};  // Skipping these has not helped.
+  std::string error = {};              // On the last suspect, without its digits.
   friend bool operator==(const SaveHistory&, const SaveHistory&) = default;
 };
 

@@ -257,7 +257,8 @@ std::vector<Field> ClusterFields() {
 
       Text("spec.checkpoint.folder", GG_REF(checkpoint.folder),
            "Checkpoint directory, local to each worker or shared. A relative path is resolved "
-           "against the job file's directory. Empty = no checkpoints. With `script.ddp`: "
+           "against the job file's directory. Unless the job sets it, `ggctl` chooses one; empty = "
+           "no checkpoints. With `script.ddp`: "
            "the directory or file in which the program keeps its own."),
       Int("spec.checkpoint.every_epochs", GG_REF(checkpoint.every_epochs), "epochs",
           From(0, 1000000),

@@ -49,11 +49,13 @@ std::vector<Field> ModelFields() {
       Float("spec.model.label_smoothing", GG_REF(model.label_smoothing), "", HalfOpen(0, 1),
             "Fraction of a sample's target that is spread evenly over all classes. For loss "
             "softmax-cross-entropy only."),
-      Text("spec.model.output", GG_REF(model.output),
-           "Where to write the trained model: FILE.safetensors for the weights by name, or "
-           "FILE.onnx for an inference model. Rank 0 writes it on its own machine and overwrites "
-           "an existing file. A relative path is resolved against the job file's directory. With "
-           "`--upload` it may be a directory that the script fills."),
+      Text(
+          "spec.model.output", GG_REF(model.output),
+          "Where to write the trained model: FILE.safetensors for the weights by name, or "
+          "FILE.onnx for an inference model. Rank 0 writes it on its own machine and overwrites "
+          "an existing file. A relative path is resolved against the job file's directory. With "
+          "`--upload` it may be a directory that the script fills. Unless the job sets it, `ggctl` "
+          "chooses a file; empty = the model is not kept."),
       Bool(
           "spec.model.upload", GG_REF(model.upload),
           "Copy `output` to a coordinator that keeps files, for `ggctl model pull`. The job "

@@ -324,14 +324,6 @@ absl::StatusOr<v1::Job> JobClient::Submit(const JobSpec& spec, const std::string
           "spec.exchange.fragments; upgrade it, or remove them");
     }
   }
-  if (spec.checkpoint.upload || !spec.script.archive.empty() || spec.script.mismatch == "fail") {
-    request.set_validate_only(true);
-    GG_ASSIGN_OR_RETURN(const v1::Job echo, CallForJob(&v1::JobService::Stub::SubmitJob, request));
-    if (!echo.spec().checkpoint().has_upload()) {
-      return absl::FailedPreconditionError(
-          "the coordinator is too old for uploads and spec.script.mismatch; upgrade it");
-    }
-  }
   if (spec.workers.max_seconds > 0 || !spec.script.setup.empty() || !spec.script.secrets.empty()) {
     request.set_validate_only(true);
     GG_ASSIGN_OR_RETURN(const v1::Job echo, CallForJob(&v1::JobService::Stub::SubmitJob, request));

@@ -14,6 +14,7 @@
 #include "absl/time/clock.h"
 #include "core/first_names.h"
 #include "core/spec/exchange/algorithms.h"
+#include "core/spec/keeping.h"
 #include "core/status.h"
 #include "ggctl/client/job_follower.h"
 #include "ggctl/jobfile/text.h"
@@ -194,11 +195,12 @@ OutcomeRows SummaryRows(const v1::Job& job) {
   if (shown < lost.size())
     rows.emplace_back("without", absl::StrCat(lost.size() - shown, " more workers"));
   const auto add_model = [&] {
-    if (const std::string& output = job.spec().model().output(); !output.empty())
-      rows.emplace_back("model",
-                        job.spec().script().archive().empty() || !job.spec().model().upload()
-                            ? Printable(output)
-                            : "ggctl model pull " + job.spec().name());
+    const std::string& output = job.spec().model().output();
+    if (output.empty()) return;
+    const bool is_pulled = job.spec().model().upload() &&
+                           (!job.spec().script().archive().empty() || IsWorkersOwnPath(output));
+    rows.emplace_back("model",
+                      is_pulled ? "ggctl model pull " + job.spec().name() : Printable(output));
   };
   if (job.has_result() && job.spec().script().ddp()) {
     rows.emplace_back(

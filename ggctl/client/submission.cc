@@ -128,8 +128,6 @@ absl::Status Submission::Upload(const JobSpec& spec, const PackedDirectory& pack
     session_.Hint(
         "  its files stay on the workers; to fetch one, add --set model.output=FILE, or a "
         "directory");
-  } else if (!spec.script.ddp && spec.checkpoint.folder.empty()) {
-    session_.Hint("  to survive the loss of all workers at once, add --upload-checkpoints");
   }
   if (is_dry) return absl::OkStatus();
   FileClientOptions transfer = TransferOptions(session_, client_);

@@ -43,6 +43,7 @@ absl::StatusOr<JobFileInput> JobSource(const JobInput& input,
     source.overrides = {{absl::StrCat("metadata.name=", NameOfScript(command)), source.name}};
   }
   source.command = command;
+  source.keeps_in = input.keeps_in;
   return source;
 }
 
@@ -118,6 +119,12 @@ std::optional<JobSpec> LoadJob(Session& session, const JobInput& input,
   if (!text.has_value()) return std::nullopt;
   text->overrides.insert(text->overrides.end(), more.begin(), more.end());
   return CheckJob(session, text->name, ParseJobFile(*text), code, problems);
+}
+
+void AddNoKeepOption(CLI::App& app, bool* keeps_nothing) {
+  app.add_flag("--no-keep", *keeps_nothing,
+               "Keep a model and checkpoints only where the job names a place for them")
+      ->envname("GGCTL_NO_KEEP");
 }
 
 void AddBinDirOption(CLI::App& app, std::string* folder) {

@@ -28,6 +28,7 @@ namespace gg {
 struct JobInput {
   std::string file;
   std::vector<std::string> sets;
+  std::string keeps_in = {};  // as in JobFileInput
 };
 
 // --set, which may be given several times, and --deterministic, which is short for one.
@@ -55,6 +56,7 @@ std::optional<JobSpec> LoadJob(Session& session, const JobInput& input,
 void AddWorkersOption(CLI::App& app, std::optional<int64_t>* workers);
 void AddSecretOption(CLI::App& app, std::vector<std::string>* sets);
 void AddProcessesOption(CLI::App& app, std::vector<std::string>* sets);
+void AddNoKeepOption(CLI::App& app, bool* keeps_nothing);
 void AddBinDirOption(CLI::App& app, std::string* folder);
 
 // The first --set of one of these fields ("workers.min"), as it was written; "" when there is none.

@@ -15,6 +15,7 @@
 #include "core/spec/data_paths.h"
 #include "core/spec/exchange_rules.h"
 #include "core/spec/exchange_use.h"
+#include "core/spec/keeping.h"
 #include "core/spec/schema.h"
 #include "core/spec/script_rules.h"
 #include "core/spec/suggest.h"
@@ -130,6 +131,8 @@ class Reader {
     if (failed_.contains("spec.script.command")) file_.spec.script.command = {"invalid"};
     KeepChosenStepTimeout(given);
     ApplyScriptDefaults(given, &file_.spec);
+    if (!input_.keeps_in.empty())
+      ApplyKeepingDefaults(IsPrinted() ? Written() : given, input_.keeps_in, &file_.spec);
     PinChosenFields();
     InferChannels();
     CheckMeaning();
@@ -314,7 +317,7 @@ class Reader {
     const PathField* field = FindPathField(path);
     if (field == nullptr) return absl::OkStatus();
     std::string& value = field->of(file_.spec);
-    if (value.empty()) return absl::OkStatus();
+    if (value.empty() || IsWorkersOwnPath(value)) return absl::OkStatus();
     GG_ASSIGN_OR_RETURN(const std::string expanded, ExpandHome(value, input_.variables));
     value = field->absolute(expanded, folder);
     return absl::OkStatus();

@@ -49,7 +49,8 @@ struct JobFileInput {
   VariableLookup variables = ProcessVariable;  // for ${NAME} and ~, in the file and in overrides
   // Replaces spec.script.command, before the overrides. Nothing in it is expanded.
   std::vector<std::string> command = {};
-  bool has_text = true;  // false: `command` and the overrides are the whole job
+  bool has_text = true;       // false: `command` and the overrides are the whole job
+  std::string keeps_in = {};  // the directory for ApplyKeepingDefaults; "" = it is not called
 };
 
 struct JobFile {

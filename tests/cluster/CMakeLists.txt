@@ -27,7 +27,7 @@ function(gg_cluster_test module class label timeout alone)
   endif()
   set_tests_properties(${name} PROPERTIES
     LABELS ${label} TIMEOUT ${timeout} COST ${timeout} RUN_SERIAL ${alone}
-    ENVIRONMENT "GG_BIN_DIR=${PROJECT_BINARY_DIR}/bin;GG_SOURCE_DIR=${PROJECT_SOURCE_DIR};GG_SLOW=${slow};GOSSIPGRAD_CACHE_DIR=${PROJECT_BINARY_DIR}/cache")
+    ENVIRONMENT "GG_BIN_DIR=${PROJECT_BINARY_DIR}/bin;GG_SOURCE_DIR=${PROJECT_SOURCE_DIR};GG_SLOW=${slow};GGCTL_NO_KEEP=1;GOSSIPGRAD_CACHE_DIR=${PROJECT_BINARY_DIR}/cache")
 endfunction()
 
 file(GLOB modules CONFIGURE_DEPENDS test_*.py)

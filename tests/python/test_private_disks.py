@@ -4,10 +4,10 @@
 import os
 import re
 import shutil
-import subprocess
 import sys
 
 import pytest
+import torch
 from safetensors.torch import load_file
 from script_cluster import ROOT, Team
 
@@ -40,7 +40,7 @@ def test_an_exception_fails_the_job_only_if_all_workers_have_it(team, tmp_path):
 
 
 def submit_keeps_best(team, slow, *flags):
-    """Returns the best model's bias and the machine that has saved it, once the others know of that file."""
+    """Returns the best model's bias and the machine that has saved it, once the next epoch has ended."""
     shutil.copy(ROOT / "tests/python/scripts/keeps_best.py", team.project)
     slow.touch()
     team.submit("job", [sys.executable, "keeps_best.py", slow], "--workers", 2, *flags, model__output="out")
@@ -55,27 +55,24 @@ def warnings_of(team):
     return [warning for warning in team.events("job", "ScriptWarning") if "job.agree()" not in warning]
 
 
-def test_tracked_weights_outlive_the_writer_and_its_lost_file_is_named(team, tmp_path):
+def test_the_best_model_outlives_its_writer(team, tmp_path):
     (team.project / "out").mkdir()
     (team.project / "out/best.pt").write_text("pulled from an earlier job")
     bias, writer = submit_keeps_best(team, tmp_path / "slow")
     team.kill(writer)
     (tmp_path / "slow").unlink()
     team.ggctl("wait", "job")
-    pull = [team.ggctl_path, "model", "pull", "job"]
-    admin = team.environment | team.home("admin")
-    pulled = subprocess.run(pull, env=admin, cwd=tmp_path, capture_output=True, text=True, check=True, timeout=180)
+    team.ggctl("model", "pull", "job")
     assert load_file(tmp_path / "out/final.safetensors")["bias"].item() == bias
-    (warning,) = warnings_of(team)
-    assert warning.startswith("model.output lacks best.pt, which")
-    assert "The best.pt in it is another version" in warning
-    assert warning in pulled.stderr
+    assert torch.load(tmp_path / "out/best.pt")["bias"].item() == bias
+    # The successor has replaced this one.
+    assert os.listdir(tmp_path / "out/job-files/earlier-writer-1/out") == ["last.pt"]
+    assert warnings_of(team) == []
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("replaces_machines", [True, False])
-def test_a_checkpoint_remembers_the_writers_files(team, tmp_path, replaces_machines):
-    bias, writer = submit_keeps_best(team, tmp_path / "slow", "--upload-checkpoints")
+@pytest.mark.parametrize("replaces_machines", [True, pytest.param(False, marks=pytest.mark.long)])
+def test_a_paused_job_resumes_with_its_files_by_default(team, tmp_path, replaces_machines):
+    bias, _ = submit_keeps_best(team, tmp_path / "slow")
     team.ggctl("pause", "job", "--wait")
     if replaces_machines:
         for old, new in (("box1", "box3"), ("box2", "box4")):
@@ -85,11 +82,10 @@ def test_a_checkpoint_remembers_the_writers_files(team, tmp_path, replaces_machi
     team.ggctl("resume", "job")
     team.ggctl("wait", "job")
     team.ggctl("model", "pull", "job")
+    assert team.ggctl("logs", "job").count("the best bias is") == 1
     assert load_file(tmp_path / "out/final.safetensors")["bias"].item() == bias
-    is_kept = "epoch 199 ends" in team.log_of(writer).read_text()  # The same machine is rank 0 again.
-    assert (tmp_path / "out/best.pt").exists() == is_kept
-    expected = [] if is_kept else ["model.output lacks best.pt"]
-    assert [warning.partition(",")[0] for warning in warnings_of(team)] == expected
+    assert torch.load(tmp_path / "out/best.pt")["bias"].item() == bias
+    assert warnings_of(team) == []
 
 
 @pytest.mark.long

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/daemon/downloads.h"
 
+#include <sys/stat.h>
+
 #include <algorithm>
 #include <cstdint>
 #include <filesystem>
@@ -9,6 +11,7 @@
 #include <system_error>
 #include <vector>
 #include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "core/checkpoint_id.h"
 #include "core/status.h"
@@ -84,14 +87,29 @@ absl::Status MarkJobStart(const std::string& job_directory) {
   return platform::FillFile(mark, 0600, [](platform::AppendToFile) { return absl::OkStatus(); });
 }
 
-int64_t JobStartNanosIn(const std::string& job_directory) {
-  return ChangedNanosOf(fs::path(job_directory) / kInstalledMark);
+int64_t InputNanosIn(const std::string& job_directory) {
+  return std::max(ChangedNanosOf(fs::path(job_directory) / kInstalledMark),
+                  ChangedNanosOf(SetupMarkIn(job_directory)));
+}
+
+int64_t MarkJoin(const std::string& job_directory) {
+  const fs::path mark = fs::path(job_directory) / ".gossipgrad/joined";
+  platform::WriteFile(mark, "").IgnoreError();
+  PauseFor(kFileClockTick);
+  return std::max(ChangedNanosOf(mark), InputNanosIn(job_directory));
+}
+
+// Workers of one host may get a job in the same tick of the disk's clock.
+std::string OriginOf(const std::string& job_directory) {
+  const fs::path mark = fs::path(job_directory) / kInstalledMark;
+  struct stat about = {};
+  stat(mark.c_str(), &about);
+  return absl::StrCat("disk-", ChangedNanosOf(mark), "-", about.st_ino);
 }
 
 // It goes by the last change of the inode, since a copy or a move may keep a file's own time.
 bool IsWrittenByJob(const std::string& path, const std::string& job_directory) {
-  return ChangedNanosOf(path) >
-         std::max(JobStartNanosIn(job_directory), ChangedNanosOf(SetupMarkIn(job_directory)));
+  return ChangedNanosOf(path) > InputNanosIn(job_directory);
 }
 
 void CollectJobDirectories(const FileClientOptions& options, const std::string& job_directories) {

@@ -19,9 +19,12 @@ absl::Status InstallArchive(const FileClientOptions& options, const std::string&
 // For a job without an archive: files that exist at the first call count as part of its input.
 absl::Status MarkJobStart(const std::string& job_directory);
 
-// Returns when InstallArchive or MarkJobStart first succeeded, as Unix time by the disk's clock, or
-// 0 if neither has.
-int64_t JobStartNanosIn(const std::string& job_directory);
+// Returns when the job's archive and set-up were in place, as Unix time by the disk's clock, or 0.
+int64_t InputNanosIn(const std::string& job_directory);
+// Returns the present time by that clock. Whatever is written afterwards is newer.
+int64_t MarkJoin(const std::string& job_directory);
+// Returns a plain name that the directory of this job has on no other disk.
+std::string OriginOf(const std::string& job_directory);
 
 // Whether the file exists, and did not come with the job's archive or set-up.
 bool IsWrittenByJob(const std::string& path, const std::string& job_directory);

@@ -8,6 +8,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "core/clock.h"
+#include "core/spec/keeping.h"
 #include "core/spec/script_rules.h"
 #include "core/status.h"
 #include "core/utf8.h"
@@ -64,6 +65,7 @@ void WorkerTransfers::Observe(const gossipgrad::v1::Progress& progress) {
 
 absl::Status WorkerTransfers::Begin(const gossipgrad::v1::Assign& assign, const JobSpec& spec,
                                     const MayContinue& may_continue) {
+  TakeKeeper();
   {
     MutexLock lock(&mu_);
     assignment_ = {};
@@ -76,7 +78,8 @@ absl::Status WorkerTransfers::Begin(const gossipgrad::v1::Assign& assign, const 
     const JobSpec given = FromProto(assign.spec());
     const std::filesystem::path output = spec.model.output;
     const bool uploads = spec.model.upload && !assign.file_token().empty();
-    const bool is_unpacked = uploads && !spec.script.archive.empty();
+    const bool is_unpacked =
+        uploads && (!spec.script.archive.empty() || IsWorkersOwnPath(given.model.output));
     assignment_.job_directory = absl::StrCat(options_.job_directories, "/", assign.job_id());
     assignment_.output = !uploads                      ? ""
                          : FillsOutputDirectory(given) ? output.parent_path()
@@ -90,27 +93,102 @@ absl::Status WorkerTransfers::Begin(const gossipgrad::v1::Assign& assign, const 
     assignment_.checks_room =
         assign.rank() == 0 && assignment_.must_deliver && assign.first_start();
     assignment_.is_ddp = spec.script.ddp;
+    if (!spec.script.ddp && assignment_.must_deliver && !options_.job_directories.empty()) {
+      assignment_.saves_root = !spec.script.archive.empty()  ? assignment_.job_directory
+                               : FillsOutputDirectory(given) ? assignment_.output
+                                                             : "";
+    }
+    assignment_.resume_job = spec.checkpoint.resume_job;
+    assignment_.checkpoints = RunDirectory(spec, assign.job_id());
+    assignment_.drops_checkpoints =
+        IsWorkersOwnPath(given.checkpoint.folder) && !HasScheduledCheckpoints(spec.checkpoint);
   }
   has_warned_ = false;
+  GG_RETURN_IF_ERROR(PrepareDirectory(spec, may_continue));
+  SetWriter(assign.rank() == 0 && !assign.joins(), may_continue);
+  return absl::OkStatus();
+}
+
+absl::Status WorkerTransfers::PrepareDirectory(const JobSpec& spec,
+                                               const MayContinue& may_continue) {
+  const std::string job_directory = assignment().job_directory;
   if (spec.script.archive.empty()) {
+    if (IsWorkersOwnPath(spec.model.output) || IsWorkersOwnPath(spec.checkpoint.folder)) {
+      return absl::PermissionDeniedError(
+          "this worker has no writable --job-files or --cache-dir for the job's model and "
+          "checkpoints: give it one, or submit with --no-keep");
+    }
+    if (spec.model.output.starts_with(job_directory) ||
+        spec.checkpoint.folder.starts_with(job_directory))
+      GG_RETURN_IF_ERROR(MarkJobStart(job_directory));
     if (!spec.workers.dedicated || spec.model.output.empty()) return absl::OkStatus();
     // A model that came with the image is not this job's result.
     if (assignment().must_deliver && !options_.job_directories.empty())
-      GG_RETURN_IF_ERROR(MarkJobStart(assignment().job_directory));
+      GG_RETURN_IF_ERROR(MarkJobStart(job_directory));
     const std::filesystem::path directory = std::filesystem::path(spec.model.output).parent_path();
-    GG_RETURN_IF_ERROR(CheckJobFiles(spec, options_.job_files, options_.data_urls));
     return directory.empty() ? absl::OkStatus() : platform::MakeFolder(directory);
   }
   const std::string& root = options_.job_directories;
   const FileClientOptions client = ClientFor(assignment().access, may_continue);
-  ForgetDeliveriesIn(assignment().job_directory);
+  ForgetDeliveriesIn(job_directory);
   CollectJobDirectories(client, root);
   GG_RETURN_IF_ERROR(Annotate(InstallArchive(client, root), "the uploaded directory"));
   options_.log->Info("script unpacked",
-                     {{"job", assign.job_id()}, {"directory", spec.script.directory}});
+                     {{"job", client.access.job_id()}, {"directory", spec.script.directory}});
   // A directory for outputs is usually among the ignored ones.
   if (!spec.model.output.starts_with(root)) return absl::OkStatus();
   return platform::MakeFolder(std::filesystem::path(spec.model.output).parent_path());
+}
+
+std::shared_ptr<ScriptFileKeeper> WorkerTransfers::TakeKeeper() {
+  MutexLock lock(&mu_);
+  return std::exchange(keeper_, nullptr);
+}
+
+void WorkerTransfers::SetWriter(bool is_writer, const MayContinue& may_continue) {
+  const Assignment job = assignment();
+  std::shared_ptr<ScriptFileKeeper> keeper = TakeKeeper();
+  if (!is_writer && keeper != nullptr)
+    keeper->Finish(ScriptFiles::Scope::kSavesAndLogs, may_continue).IgnoreError();
+  if (!is_writer || job.saves_root.empty()) return;
+  if (keeper == nullptr) {
+    const auto below_root = [&](const std::filesystem::path& path) {
+      return path.lexically_relative(job.saves_root).string();
+    };
+    const std::string output = below_root(job.output);
+    FileClientOptions client = ClientFor(job.access, may_continue);
+    client.yields = FileClientOptions().yields;  // They are the only copy, and seldom change.
+    auto started = ScriptFileKeeper::Start(
+        {.client = std::move(client),
+         .root = job.saves_root,
+         .scratch = std::filesystem::path(job.job_directory) / kWorkersOwnDirectory,
+         .origin = OriginOf(job.job_directory),
+         .resume_job = job.resume_job,
+         .rule = {.arrived_nanos = InputNanosIn(job.job_directory),
+                  .joined_nanos = job.joined_nanos > 0 ? job.joined_nanos : INT64_MAX,
+                  .output = job.output == job.final_weights || output == "." ? "" : output + "/",
+                  .skipped = {below_root(job.final_weights), below_root(job.checkpoints)}}});
+    if (!started.ok()) {
+      if (may_continue().ok())
+        Warn(job, Annotate(started.status(), "this worker lacks the files that the script saved"));
+      return;
+    }
+    keeper = *std::move(started);
+    keeper->SetJoined(job.joined_nanos);
+  }
+  MutexLock lock(&mu_);
+  keeper_ = std::move(keeper);
+}
+
+absl::Status WorkerTransfers::FinishScriptFiles(const Assignment& job,
+                                                const MayContinue& may_continue) {
+  const std::shared_ptr<ScriptFileKeeper> keeper = TakeKeeper();
+  if (keeper == nullptr) return absl::OkStatus();
+  const absl::Status status = keeper->Finish(ScriptFiles::Scope::kAll, may_continue);
+  if (status.ok() || !may_continue().ok()) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat("the files that the script saved were not uploaded, and are only in ",
+                   job.saves_root, ": ", status.message()));
 }
 
 absl::Status WorkerTransfers::Upload(const gossipgrad::v1::FileAccess& access,
@@ -151,8 +229,12 @@ void WorkerTransfers::UploadCheckpoint(const std::string& name, uint32_t trainin
                   const auto upload = [&](FileClient& client) {
                     return files->ok() ? client.Upload(artifact, **files) : files->status();
                   };
-                  const absl::Status status = Upload(
-                      job.access, name, [this] { return uploads_.MayContinue(); }, upload);
+                  const auto may_continue = [&] {
+                    return *job.is_trained && job.drops_checkpoints
+                               ? absl::PermissionDeniedError("the model is stored")
+                               : uploads_.MayContinue();
+                  };
+                  const absl::Status status = Upload(job.access, name, may_continue, upload);
                   if (absl::IsPermissionDenied(status)) return;  // the job has ended
                   if (!has_warned_.exchange(!status.ok()) && !status.ok())
                     Warn(job, Annotate(status, name + " is only on the workers"));
@@ -168,11 +250,6 @@ absl::Status WorkerTransfers::UploadModel(const Delivery& delivery,
 std::string WorkerTransfers::OutputToDeliver() {
   const Assignment job = assignment();
   return job.must_deliver ? job.output : "";
-}
-
-int64_t WorkerTransfers::OutputSinceNanos() {
-  const Assignment job = assignment();
-  return job.must_deliver ? JobStartNanosIn(job.job_directory) : 0;
 }
 
 void WorkerTransfers::MarkProgramStart() {
@@ -217,6 +294,12 @@ void WorkerTransfers::OnInterrupted() {
   Observe({});
   const Assignment job = assignment();
   if (IsWrittenByJob(job.final_weights, job.job_directory)) UploadModelLater(job);
+  if (const std::shared_ptr<ScriptFileKeeper> keeper = TakeKeeper()) {
+    uploads_.Post(job.saves_root + " files", [this, keeper] {
+      keeper->Finish(ScriptFiles::Scope::kSavesAndLogs, [this] { return uploads_.MayContinue(); })
+          .IgnoreError();
+    });
+  }
 }
 
 // The members cannot compare their files any more, so each uploads a shard, even an empty one.
@@ -242,6 +325,8 @@ absl::Status WorkerTransfers::Finish(bool with_model, const MayContinue& may_con
   Observe({});
   Assignment job = assignment();
   job.artifact.set_is_final(true);
+  // These go first, since a stored model may be pulled at once.
+  const absl::Status files = FinishScriptFiles(job, may_continue);
   if ((with_model || job.has_shard()) && !job.output.empty()) {
     const absl::Status written = with_model ? CheckOutputIsWritten(job) : absl::OkStatus();
     const absl::Status status = Annotate(
@@ -256,7 +341,11 @@ absl::Status WorkerTransfers::Finish(bool with_model, const MayContinue& may_con
           retries ? ". The worker keeps it and tries again, and then `ggctl model pull` gets it"
                   : ""));
     }
+    *job.is_trained = status.ok();
+    if (std::error_code ignored; status.ok() && job.drops_checkpoints)
+      std::filesystem::remove_all(job.checkpoints, ignored);
   }
+  GG_RETURN_IF_ERROR(files);
   while (!uploads_.AwaitIdle(RealClock().Now() + absl::Milliseconds(100)) && may_continue().ok()) {
   }
   return absl::OkStatus();
@@ -264,6 +353,10 @@ absl::Status WorkerTransfers::Finish(bool with_model, const MayContinue& may_con
 
 void WorkerTransfers::OnPrepared(const gossipgrad::v1::Prepared& prepared) {
   MutexLock lock(&mu_);
+  if (!assignment_.saves_root.empty() && assignment_.joined_nanos == 0) {
+    assignment_.joined_nanos = MarkJoin(assignment_.job_directory);
+    if (keeper_ != nullptr) keeper_->SetJoined(assignment_.joined_nanos);
+  }
   // A DDP program chooses its own format, so only the smallest usual one can fail its job.
   const bool may_have_16_bits = prepared.sends_16_bits() || assignment_.is_ddp;
   const uint64_t bytes = prepared.parameter_count() * (may_have_16_bits ? 2 : 4);
@@ -328,7 +421,8 @@ void WorkerTransfers::Find(const gossipgrad::v1::FindCheckpoint& order) {
     gossipgrad::v1::WorkerMessage message;
     gossipgrad::v1::CheckpointFound& found = *message.mutable_checkpoint_found();
     found.set_job_id(order.job_id());
-    const absl::Status allowed = CheckJobFiles(spec, options_.job_files, options_.data_urls);
+    const absl::Status allowed =
+        CheckJobFiles(spec, options_.job_files, options_.data_urls, options_.job_directories);
     if (!order.fetch_from().empty()) {
       gossipgrad::v1::FileAccess access;
       access.set_job_id(order.job_id());

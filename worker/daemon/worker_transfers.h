@@ -9,6 +9,7 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -22,6 +23,7 @@
 #include "telemetry/logging.h"
 #include "worker/daemon/latest_tasks.h"
 #include "worker/daemon/model_delivery.h"
+#include "worker/daemon/script_file_keeper.h"
 #include "worker/ddp/ddp_run.h"
 #include "worker/job/job_transfers.h"
 
@@ -39,9 +41,11 @@ class WorkerTransfers final : public JobTransfers {
   };
 
   explicit WorkerTransfers(Options options) : options_(std::move(options)) {}
+  ~WorkerTransfers() override { TakeKeeper(); }
 
   absl::Status Begin(const gossipgrad::v1::Assign& assign, const JobSpec& spec,
                      const MayContinue& may_continue) override;
+  void SetWriter(bool is_writer, const MayContinue& may_continue) override;
   void UploadCheckpoint(const std::string& name, uint32_t training,
                         const std::vector<std::string>& paths) override;
   absl::Status Finish(bool with_model, const MayContinue& may_continue) override;
@@ -71,8 +75,6 @@ class WorkerTransfers final : public JobTransfers {
   absl::Status DivideOutput(const OutputDivision& division);
   // Returns the output if it would be lost with this machine, or "".
   std::string OutputToDeliver();
-  // Returns when the job came to the disk of that output, as Unix time, or 0 if there is none.
-  int64_t OutputSinceNanos();
 
   // These two are for the present job's own transfers.
   FileClientOptions ClientOfJob() { return ClientFor(assignment().access, absl::OkStatus); }
@@ -94,9 +96,21 @@ class WorkerTransfers final : public JobTransfers {
     bool owns_output = false;   // It lies in the job's directory, where no other job writes.
     bool checks_room = false;
     bool is_ddp = false;
+    std::string saves_root;  // The script's files below it travel; "" = none do.
+    std::string resume_job;
+    int64_t joined_nanos = 0;  // As in SavedFilesRule; 0 = not yet.
+    std::string checkpoints;   // The directory of this run's.
+    bool drops_checkpoints =
+        false;  // Nobody has asked for them, and the final model replaces them.
+    std::shared_ptr<std::atomic<bool>> is_trained = std::make_shared<std::atomic<bool>>(false);
   };
 
   Assignment assignment();
+  // Prepares the job's directory, with its archive if it has one.
+  absl::Status PrepareDirectory(const JobSpec& spec, const MayContinue& may_continue);
+  // Returns null unless this worker is the writer, which it then is no longer.
+  std::shared_ptr<ScriptFileKeeper> TakeKeeper();
+  absl::Status FinishScriptFiles(const Assignment& job, const MayContinue& may_continue);
   FileClientOptions ClientFor(const gossipgrad::v1::FileAccess& access, MayContinue may_continue);
   // Gives `upload` a client, and logs its success.
   absl::Status Upload(const gossipgrad::v1::FileAccess& access, const std::string& name,
@@ -114,6 +128,7 @@ class WorkerTransfers final : public JobTransfers {
   std::atomic<bool> has_warned_ = false;  // since the last checkpoint that was uploaded
   Mutex mu_;
   Assignment assignment_ ABSL_GUARDED_BY(mu_);
+  std::shared_ptr<ScriptFileKeeper> keeper_ ABSL_GUARDED_BY(mu_);
   UploadBudget budget_ ABSL_GUARDED_BY(mu_);
   absl::Time undelivered_since_ ABSL_GUARDED_BY(mu_) = absl::InfinitePast();
   bool has_sent_ ABSL_GUARDED_BY(mu_) = false;    // a chunk, since the last Observe

@@ -69,7 +69,6 @@ absl::StatusOr<std::unique_ptr<Workload>> MakeScript(const ScriptHost& host,
   launch.on_thread_start = request.on_thread_start;
   request.bind_thread();  // the script inherits the CPUs
   GG_ASSIGN_OR_RETURN(std::unique_ptr<ScriptProcess> process, ScriptFor(host, launch));
-  const int64_t output_since = host.transfers != nullptr ? host.transfers->OutputSinceNanos() : 0;
   return MakeScriptWorkload({.spec = request.spec,
                              .device = &request.device,
                              .metrics = request.parts.metrics,
@@ -80,8 +79,7 @@ absl::StatusOr<std::unique_ptr<Workload>> MakeScript(const ScriptHost& host,
                              .group = request.group,
                              .may_continue = request.may_continue,
                              .may_wait_for_members = request.may_wait_for_members,
-                             .cache_dir = request.parts.cache_dir,
-                             .output_since_nanos = output_since},
+                             .cache_dir = request.parts.cache_dir},
                             std::move(process));
 }
 

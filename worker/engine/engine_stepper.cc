@@ -197,6 +197,8 @@ class EngineStepper final : public Stepper {
     return absl::OkStatus();
   }
 
+  absl::Status CheckWeights() override { return updater_->CheckWeights(); }
+
   void UpdateState() override {
     const uint64_t done = c_.numbers->done();
     ReportBadRecords(done > 0 ? c_.numbers->PositionOf(done) : c_.state->step);

@@ -71,7 +71,10 @@ absl::Status Updater::AfterStep(uint64_t position) {
   // The host waits for the device in the steps of the norms anyway.
   const bool due = position % kNormsEvery == 0 || position + 1 == parts_.plan.total_steps ||
                    CheckpointDue(parts_.spec.checkpoint, parts_.plan, position + 1);
-  if (!due) return absl::OkStatus();
+  return due ? CheckWeights() : absl::OkStatus();
+}
+
+absl::Status Updater::CheckWeights() {
   absl::Status checked = CheckNotExploded(*parts_.device, *parts_.stream, parts_.network->arena());
   if (IsDiverged(checked)) parts_.metrics->Add(CounterId::kNonFinite, 1, "weights");
   return checked;

@@ -57,6 +57,8 @@ class Updater {
   double RateAt(uint64_t position) const;
   // Once after each step, with its position. Returns a DivergedError if the weights have exploded.
   absl::Status AfterStep(uint64_t position);
+  // Looks for such weights at once.
+  absl::Status CheckWeights();
 
   GradientClip* clip() { return clip_.get(); }    // null: gradients are used as they are
   LossScaler* scaler() { return scaler_.get(); }  // null: the loss is not scaled

@@ -221,10 +221,12 @@ void JobCheckpoints::Save(const TrainingState& state, const ReplicaPlace& place,
                           Workload& workload) {
   const CheckpointId id{state.standing.checkpoints, place.view};
   if (!place.writes) return Tell(id, state, place, 0, 0, absl::OkStatus());
+  const absl::Time asked = parts_.clock->Now();
   absl::StatusOr<ReplicaSnapshot> copy = workload.Snapshot();
   if (copy.ok()) {
     copy = WithOuterState(*std::move(copy), workload.device(), workload.stream(), workload.arena());
   }
+  last_cost_seconds_ = absl::ToDoubleSeconds(parts_.clock->Now() - asked);
   if (!copy.ok()) return Tell(id, state, place, 0, 0, copy.status());
   CheckpointManifest manifest;
   manifest.job = spec_.name;
@@ -241,8 +243,9 @@ void JobCheckpoints::Save(const TrainingState& state, const ReplicaPlace& place,
     DeleteOldCheckpoints(RunFolder(), id, spec_.checkpoint.keep - 1,
                          place.no_wait ? kMaxMemberLag : absl::ZeroDuration());
     const absl::StatusOr<uint64_t> bytes = WriteReplica(RunFolder(), id, manifest, copy);
-    Tell(id, manifest.state, place, bytes.value_or(0),
-         absl::ToDoubleSeconds(parts_.clock->Now() - begin), bytes.status());
+    const double seconds = absl::ToDoubleSeconds(parts_.clock->Now() - begin);
+    last_cost_seconds_ += seconds;
+    Tell(id, manifest.state, place, bytes.value_or(0), seconds, bytes.status());
     if (bytes.ok() && place.rank == 0 && spec_.checkpoint.upload && parts_.transfers != nullptr)
       parts_.transfers->UploadCheckpoint(NameOf(id), facts_.training,
                                          FilesOfReplica(RunFolder(), id, place.rank));
@@ -266,7 +269,7 @@ void JobCheckpoints::Tell(const CheckpointId& id, const TrainingState& state,
   out.set_name(NameOf(id));
   out.set_step(state.step);
   out.set_epoch(place.plan.EpochsAt(state.step));
-  out.set_workers(static_cast<uint32_t>(place.workers));
+  out.set_workers(place.is_alone ? 1 : static_cast<uint32_t>(place.workers));
   out.set_bytes(bytes);
   out.set_seconds(seconds);
   if (!status.ok()) out.set_error(std::string(status.message()));

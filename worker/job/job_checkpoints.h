@@ -6,6 +6,7 @@
 #ifndef GOSSIPGRAD_WORKER_JOB_JOB_CHECKPOINTS_H_
 #define GOSSIPGRAD_WORKER_JOB_JOB_CHECKPOINTS_H_
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -33,9 +34,10 @@ struct ReplicaPlace {
   Rank rank = 0;
   int workers = 1;
   TrainingPlan plan = {.steps_per_epoch = 1};
-  bool no_wait = false;  // the members write each checkpoint at different times
-  int writers = 0;       // how many of the members write; 0: all
-  bool writes = true;    // whether this one does
+  bool no_wait = false;   // the members write each checkpoint at different times
+  int writers = 0;        // how many of the members write; 0: all
+  bool is_alone = false;  // the other members take no part, and report nothing
+  bool writes = true;     // whether this one does
 };
 
 // What the run begins with on one worker.
@@ -72,6 +74,8 @@ class JobCheckpoints {
 
   // Whether the last one is still being written.
   bool writing() const { return writer_.busy(); }
+  // How long the last one took to copy and to write; zero before the first.
+  absl::Duration last_cost() const { return absl::Seconds(last_cost_seconds_.load()); }
   // Copies the replica and returns; the rest is done while it trains on. Its number is that of state.standing.checkpoints. Trouble is
   // told to the coordinator and costs nothing but this checkpoint. A member that does not write reports
   // zero bytes, since the coordinator waits for all.
@@ -102,6 +106,7 @@ class JobCheckpoints {
   };
   std::map<CheckpointId, Candidate> candidates_;  // of the last Offers
   std::vector<std::string> changes_;              // of the last Take
+  std::atomic<double> last_cost_seconds_ = 0;
   CheckpointWriter writer_;
 };
 

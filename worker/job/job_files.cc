@@ -10,6 +10,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "core/spec/data_paths.h"
+#include "core/spec/keeping.h"
 #include "core/spec/script_rules.h"
 #include "core/status.h"
 
@@ -60,7 +61,14 @@ absl::StatusOr<NamedPaths> DataPaths(const DataSpec& data) {
 JobSpec InJobDirectory(JobSpec spec, const std::string& job_directories,
                        const std::string& job_id) {
   const bool is_uploaded = !spec.script.archive.empty();
-  if (!is_uploaded && !(spec.workers.dedicated && spec.runs_script())) return spec;
+  if (!is_uploaded && !(spec.workers.dedicated && spec.runs_script())) {
+    for (std::string* path :
+         {&spec.model.output, &spec.checkpoint.folder, &spec.checkpoint.resume_from}) {
+      if (IsWorkersOwnPath(*path) && !job_directories.empty())
+        *path = (fs::path(job_directories) / job_id / *path).lexically_normal();
+    }
+    return spec;
+  }
   std::error_code ignored;
   const fs::path root =
       is_uploaded ? fs::path(job_directories) / job_id : fs::current_path(ignored);
@@ -86,7 +94,8 @@ std::string TrainingDirectory(const std::string& run, uint32_t training) {
 }
 
 absl::Status CheckJobFiles(const JobSpec& spec, const std::string& folder,
-                           const std::vector<std::string>& url_prefixes) {
+                           const std::vector<std::string>& url_prefixes,
+                           const std::string& job_directories) {
   if (folder.empty() && url_prefixes.empty()) return absl::OkStatus();
   GG_ASSIGN_OR_RETURN(NamedPaths named, DataPaths(spec.data));
   for (const auto& [field, path] : named) {
@@ -110,6 +119,8 @@ absl::Status CheckJobFiles(const JobSpec& spec, const std::string& folder,
                              {"spec.checkpoint.resume_from", spec.checkpoint.resume_from}});
   for (const auto& [field, path] : named) {
     if (path.empty() || LiesIn(path, allowed)) continue;
+    if (!job_directories.empty() && LiesIn(path, fs::weakly_canonical(job_directories, error)))
+      continue;
     return absl::PermissionDeniedError(absl::StrCat(
         field, ": ", path,
         " is outside the directory that jobs may use on this worker (gg-worker --job-files ",

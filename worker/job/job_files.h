@@ -15,11 +15,13 @@
 namespace gg {
 
 // kPermissionDenied names the first field of `spec` whose path does not lie in `folder`, links and ".." followed. An empty
-// `folder` allows all files. URLs must begin with one of `url_prefixes`, unless that and `folder` are both empty.
+// `folder` allows all files, and `job_directories` are always allowed. URLs must begin with one of `url_prefixes`, unless that and `folder` are both empty.
 absl::Status CheckJobFiles(const JobSpec& spec, const std::string& folder,
-                           const std::vector<std::string>& url_prefixes = {});
+                           const std::vector<std::string>& url_prefixes = {},
+                           const std::string& job_directories = "");
 
-// If the job has an archive, makes its relative paths count from where that is unpacked.
+// If the job has an archive, makes its relative paths count from where that is unpacked. The paths
+// of core/spec/keeping.h lie in that directory of any job.
 JobSpec InJobDirectory(JobSpec spec, const std::string& job_directories, const std::string& job_id);
 
 // The directory of the job's checkpoints.

@@ -59,6 +59,10 @@ void JobRecovery::OnTraining(const TrainingPlan& plan, bool no_wait) {
           barrier->Arrive(epoch.step / steps);
         });
   }
+  if (checkpoints_.writes() && spec_.checkpoint.time_share > 0 && !clock_.has_value()) {
+    clock_.emplace(spec_.checkpoint.time_share, workload_.arena().parameter_count(),
+                   parts_.clock->Now());
+  }
   // From here on a saved model is out of date.
   if (!std::exchange(trained_, true)) DeleteSavedModel(parts_.saved_models, assign_.job_id());
 }
@@ -133,11 +137,28 @@ JobRecovery::Resumed JobRecovery::Resume(JobCheckpoints& source, const Checkpoin
 void JobRecovery::SaveAtRendezvous(TrainingState state, const Standing& all) {
   // Each replica has the progress of all, so any one is enough to resume.
   state.standing = all;
+  if (clock_.has_value()) clock_->OnCheckpoint(parts_.clock->Now());
   if (!all.writing) return checkpoints_.Save(state, place_, workload_);
   if (membership_.here().rank == 0) checkpoints_.LeaveOut(state, place_);
 }
 
+bool JobRecovery::IsTimeToSave(absl::Duration next_in) {
+  if (!clock_.has_value() || place_.rank != 0 || checkpoints_.writing()) return false;
+  if (const absl::Duration cost = checkpoints_.last_cost(); cost > absl::ZeroDuration())
+    clock_->SetCost(cost);
+  return clock_->IsDue(parts_.clock->Now(), next_in);
+}
+
+void JobRecovery::SaveAlone(const TrainingState& state) {
+  ReplicaPlace place = place_;
+  place.writers = 1;
+  place.is_alone = place.writes = true;
+  checkpoints_.Save(ForAllMembers(state), place, workload_);
+  clock_->OnCheckpoint(parts_.clock->Now());
+}
+
 void JobRecovery::SaveInPassing(const TrainingState& state) {
+  if (clock_.has_value()) clock_->OnCheckpoint(parts_.clock->Now());
   if (!place_.writes) return checkpoints_.Save(state, place_, workload_);
   // After the last step there is nothing to train meanwhile.
   const bool last = state.step >= place_.plan.total_steps;

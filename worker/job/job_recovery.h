@@ -16,6 +16,7 @@
 #include "worker/job/job_checkpoints.h"
 #include "worker/job/job_membership.h"
 #include "worker/job/saved_model.h"
+#include "worker/train/checkpoint_clock.h"
 
 namespace gg {
 
@@ -45,6 +46,9 @@ class JobRecovery {
   void SaveAtRendezvous(TrainingState state, const Standing& all);
   // Where the members do not rendezvous for it.
   void SaveInPassing(const TrainingState& state);
+  // These two are as in TrainerContext.
+  bool IsTimeToSave(absl::Duration next_in);
+  void SaveAlone(const TrainingState& state);
   // When this process ends or gives the job up; blocks until it is written. `for_successor`: a job
   // without checkpoints saves its model.
   void SaveLast(TrainingState state, bool for_successor);
@@ -62,7 +66,8 @@ class JobRecovery {
   Workload& workload_;
   JobMembership& membership_;
   JobCheckpoints checkpoints_;
-  std::optional<SavedModel> saved_;  // empty: the model is never saved
+  std::optional<SavedModel> saved_;       // empty: the model is never saved
+  std::optional<CheckpointClock> clock_;  // empty: the job takes none by the clock
   bool trained_ = false;
   ReplicaPlace place_;  // where it was trained last
   // Kept with checkpoint.replicas only: the epochs that all members have ended, and what the last

@@ -120,7 +120,7 @@ JobRun::Next JobRun::Prepare() {
       parts_.metrics->Add(id, 0, {direction, parts_.transports.plain->name()});
     }
   }
-  GG_RETURN_IF_ERROR(CheckJobFiles(spec_, parts_.files, parts_.data_urls));
+  GG_RETURN_IF_ERROR(CheckJobFiles(spec_, parts_.files, parts_.data_urls, parts_.job_directories));
   if (parts_.transfers != nullptr)
     GG_RETURN_IF_ERROR(parts_.transfers->Begin(assign_, spec_, [this] { return orders_.stop(); }));
   GG_ASSIGN_OR_RETURN(device_, parts_.compute.DeviceFor(spec_, own_device_));
@@ -261,6 +261,8 @@ JobRun::Next JobRun::AwaitView() {
        {"workers", absl::StrCat(here().view.size())},
        {"tuning", TuningText(tuning_)},
        {"reason", cause_.ok() ? "not a member of the job yet" : std::string(cause_.message())}});
+  if (parts_.transfers != nullptr)
+    parts_.transfers->SetWriter(here().rank == 0, [this] { return orders_.stop(); });
   if (order->left_in_order()) membership_.InheritSamples(carried_->standing, workload_->samples());
   occasion_ = Occasion::kNewView;
   return JobRunState::kRendezvous;
@@ -498,6 +500,11 @@ absl::Status JobRun::MakeTrainer(std::vector<int64_t> batches, std::optional<Sta
       .barrier = [this] { return barrier_->AllHaveCome(); },
       .probes_link = true,
       .is_first = !has_met_others_ && tuning_ == ExchangeTuning()};
+  if (spec_.checkpoint.time_share > 0) {
+    context.is_time_to_save = [this](absl::Duration in) { return recovery_->IsTimeToSave(in); };
+    context.save_alone = [this](const TrainingState& state) { recovery_->SaveAlone(state); };
+    context.saved_by_other = [this] { return orders_.last_checkpoint(); };
+  }
   if (pauses_.has_value()) context.paused = [this] { return pauses_->Total(); };
   if (const WorkloadFacts facts = workload_->facts();
       pauses_.has_value() && !facts.prefers_lock_step)

@@ -133,7 +133,7 @@ class ScriptStepper final : public Stepper {
     context_.phases->Move(
         Phase::kForward, Phase::kData,
         std::min(script_.data_time(), context_.phases->total(Phase::kForward) - computed));
-    GG_RETURN_IF_ERROR(CheckWeights());
+    if (IsCheckDue()) GG_RETURN_IF_ERROR(CheckWeights());
     const size_t samples = reader_.EndStep(*stats);
     stop_.Reach(reader_.next());
     const std::optional<double> loss = LossIn(script_.logged().newest());
@@ -420,14 +420,17 @@ class ScriptStepper final : public Stepper {
     context_.phases->AddEvaluation(step - before);
   }
 
-  absl::Status CheckWeights() const {
+  bool IsCheckDue() const {
     const uint64_t step = reader_.step();
     bool due = context_.numbers->done() % kFiniteCheckSteps == 0 || reader_.last_of_job() ||
                reader_.last_of_epoch() || script_.finishing();
     for (uint64_t passed = step + 1; passed <= std::max(reader_.next(), step + 1); ++passed) {
       due = due || CheckpointDue(view_.spec.checkpoint, context_.plan, passed);
     }
-    if (!due) return absl::OkStatus();
+    return due;
+  }
+
+  absl::Status CheckWeights() override {
     // Only the script can read mirrored weights, and it knows what its tensors began with.
     std::string how = "are not finite";
     const ConstFlat weights = shared_.parts.arena->weights();

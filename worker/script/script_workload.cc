@@ -16,7 +16,6 @@
 #include "core/spec/exchange/coded.h"
 #include "core/spec/exchange/plan.h"
 #include "core/spec/limits.h"
-#include "core/spec/script_rules.h"
 #include "core/status.h"
 #include "platform/file.h"
 #include "worker/arena/lazy_device.h"
@@ -42,15 +41,6 @@ constexpr double kTorchSignSeconds = 50e-9, kGpuSignSeconds = 0.3e-9;
 bool SendsInPieces(const ExchangePlan& plan) {
   return plan.may_stream || plan.models_per_exchange == 0 ||
          plan.algorithm->peers == Algorithm::Peers::kAll;
-}
-
-// Returns the directory whose files are delivered with the model, or "".
-std::string OutputDirectoryOf(const JobSpec& spec) {
-  const std::filesystem::path output = spec.model.output;
-  const bool is_filled =
-      output.filename() == kWeightsInOutputDirectory &&
-      output.parent_path() / "" != std::filesystem::path(spec.script.directory) / "";
-  return is_filled ? output.parent_path().string() : "";
 }
 
 class ScriptWorkload final : public Workload {
@@ -80,8 +70,6 @@ class ScriptWorkload final : public Workload {
          {"joins", options_.joins},
          {"traits", spec.script.mismatch != "ignore"},
          {"final_average", spec.exchange.final_average},
-         {"output_directory", OutputDirectoryOf(spec)},
-         {"output_since_ns", options_.output_since_nanos},
          // A job that resumes another must not repeat its random numbers.
          {"view", options_.view + (resumed.empty() ? 0
                                                    : StableHash(spec.script.archive.empty()

@@ -28,7 +28,6 @@ struct ScriptOptions {
   std::function<absl::Status()> may_continue;          // an error when the job is stopped
   std::function<absl::Status()> may_wait_for_members;  // as in WorkloadRequest
   std::string cache_dir = {};                          // "" = none
-  int64_t output_since_nanos = 0;  // Unix time; older files of the output are not the job's
 };
 
 // Returns when the script has declared its model and asks for its first step.

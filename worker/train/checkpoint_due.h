@@ -5,6 +5,7 @@
 #ifndef GOSSIPGRAD_WORKER_TRAIN_CHECKPOINT_DUE_H_
 #define GOSSIPGRAD_WORKER_TRAIN_CHECKPOINT_DUE_H_
 
+#include <algorithm>
 #include <cstdint>
 
 #include "core/spec/job_spec.h"
@@ -21,6 +22,17 @@ inline bool CheckpointDue(const CheckpointSpec& spec, const TrainingPlan& plan, 
   return finished == plan.total_steps || (every_steps > 0 && finished % every_steps == 0) ||
          (every_epochs > 0 &&
           finished == plan.BeginOf(plan.EpochOf(finished) / every_epochs * every_epochs));
+}
+
+// Returns the position of the next one after `finished` steps, or else that of the run's end.
+inline uint64_t NextCheckpointOrEnd(const CheckpointSpec& spec, const TrainingPlan& plan,
+                                    uint64_t finished) {
+  uint64_t next = plan.total_steps;
+  if (const auto every = static_cast<uint64_t>(spec.every_steps); every > 0)
+    next = std::min(next, (finished / every + 1) * every);
+  if (const auto every = static_cast<uint64_t>(spec.every_epochs); every > 0)
+    next = std::min(next, plan.BeginOf((plan.EpochOf(finished) / every + 1) * every));
+  return std::max(next, finished);
 }
 
 // How many are due after a step that leads from position `from` to `to`.

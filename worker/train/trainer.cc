@@ -439,7 +439,10 @@ absl::Status Trainer::ReportEpoch(uint64_t step) {
 
 Trainer::Exit Trainer::Checkpoint(uint64_t step) {
   const uint64_t due = CheckpointsDue(view_.spec.checkpoint, plan_, last_position_, step);
-  if (due == 0) return std::nullopt;
+  if (due == 0) {
+    GG_RETURN_IF_ERROR(SaveByClock(step));
+    return std::nullopt;
+  }
   if (step < plan_.total_steps && !view_.exchange.asynchronous) {
     if (!c_.barrier || view_.size == 1 || view_.exchange.waits_for_all) return Kind::kCheckpointDue;
     exchange_->stragglers().MarkIdle();
@@ -466,6 +469,26 @@ absl::Status Trainer::SaveInPassing(uint64_t due) {
   state_.standing.checkpoints += due;  // the same number as on workers that skip no position
   c_.save(state_);
   return absl::OkStatus();
+}
+
+absl::Status Trainer::SaveByClock(uint64_t step) {
+  const Algorithm& algorithm = *view_.exchange.algorithm;
+  if (!c_.is_time_to_save || algorithm.splits_layers || algorithm.shards_optimizer)
+    return absl::OkStatus();
+  const absl::Time now = view_.clock->Now();
+  if (!first_step_.has_value()) first_step_.emplace(step, now);
+  if (step <= first_step_->first) return absl::OkStatus();
+  const absl::Duration each = (now - first_step_->second) / (step - first_step_->first);
+  if (!c_.is_time_to_save(each * (NextCheckpointOrEnd(view_.spec.checkpoint, plan_, step) - step)))
+    return absl::OkStatus();
+  GG_RETURN_IF_ERROR(UpdateState(/*whole=*/true));
+  const absl::Status checked = NoteDivergence(stepper_->CheckWeights());
+  if (checked.ok()) {
+    ++state_.standing.checkpoints;
+    c_.save_alone(state_);
+  }
+  phases_.Start();
+  return checked;
 }
 
 absl::Status Trainer::SaveLast() {
@@ -579,6 +602,8 @@ absl::Status Trainer::UpdateState(bool whole) {
     state_.standing.updates =
         whole ? (resumed() ? view_.standing->updates : 0) + numbers_.done() : 0;
   }
+  if (c_.saved_by_other)
+    state_.standing.checkpoints = std::max(state_.standing.checkpoints, c_.saved_by_other());
   state_.step = Reached();
   state_.phases = phases_.totals();
   stepper_->UpdateState();

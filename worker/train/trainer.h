@@ -11,6 +11,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <utility>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/status/status.h"
@@ -49,6 +50,12 @@ struct TrainerContext {
   std::function<bool()> cut_off = nullptr;
   // Takes a checkpoint for which the members do not rendezvous.
   std::function<void(const TrainingState&)> save = nullptr;
+  // Whether this worker should take one by the clock, if the next other one or the end is so far off.
+  std::function<bool(absl::Duration)> is_time_to_save = nullptr;
+  // Takes that one, in which the other members have no part.
+  std::function<void(const TrainingState&)> save_alone = nullptr;
+  // The number of the last one that another member has taken alone.
+  std::function<uint64_t()> saved_by_other = nullptr;
   // Whether all members have reached a checkpoint, where the algorithm can do without some. If
   // not, training continues without it. May block.
   std::function<absl::StatusOr<bool>()> barrier = nullptr;
@@ -116,6 +123,8 @@ class Trainer {
   // Without waiting for the others. It stands for `due` checkpoints.
   absl::Status SaveInPassing(uint64_t due);
   absl::Status SaveLast();
+  // If it is time. It leaves the exchange as it is, so that the result does not depend on the clock.
+  absl::Status SaveByClock(uint64_t step);
   Exit Complete();
   // Leaves the replica as the next view can take it.
   absl::StatusOr<TrainingOutcome> Leave(Kind kind, absl::Status cause);
@@ -143,7 +152,8 @@ class Trainer {
   bool lacks_only_average_ = false;
   TrainingResult result_;
   bool diverged_ = false;
-  uint64_t last_position_ = 0;  // of the last step
+  uint64_t last_position_ = 0;                                 // of the last step
+  std::optional<std::pair<uint64_t, absl::Time>> first_step_;  // its position and its end
   std::optional<LinkProbe> probe_;
   // In order of construction: the exchange ends before what it borrows.
   std::unique_ptr<Stream> own_stream_;  // on a GPU, so that computing need not wait for updates

@@ -136,6 +136,8 @@ class Stepper {
   // The trainer is done with the arena.
   virtual absl::Status Release(TrainingResult& /*result*/) { return absl::OkStatus(); }
 
+  // Between two steps. Returns a DivergedError if the weights are not worth a checkpoint.
+  virtual absl::Status CheckWeights() { return absl::OkStatus(); }
   // Brings StepperContext::state up to date before it is reported or stored.
   virtual void UpdateState() {}
   // The view ends after the present step: peers are not waited for. From any thread.

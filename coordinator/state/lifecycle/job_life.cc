@@ -124,6 +124,7 @@ Decision Cancel(const ClusterState& state, const input::CancelJob& in, absl::Tim
   Ending ending;
   ending.state = JobState::kCancelled;
   ending.note = "Cancelled";
+  ending.saves = !job->spec.script.ddp;
   ending.reason = in.reason.empty() ? "cancelled" : absl::StrCat("cancelled: ", in.reason);
   if (in.caller.empty()) return EndJob(state, *job, ending, now);
   Decision noted;

@@ -10,6 +10,7 @@
 #include "coordinator/state/lifecycle/results.h"
 #include "coordinator/state/recovery/checkpoints.h"
 #include "core/checkpoint_left_out.h"
+#include "core/spec/keeping.h"
 
 namespace gg {
 namespace {
@@ -38,7 +39,7 @@ std::string WhyNot(const Job& job) {
     return "writes no checkpoints (spec.checkpoint.folder) to resume from: it can only be "
            "cancelled";
   }
-  if (spec.every_epochs == 0 && spec.every_steps == 0) {
+  if (!HasScheduledCheckpoints(spec) && spec.time_share == 0) {
     return "writes checkpoints only when its workers shut down (spec.checkpoint.every_epochs and "
            "every_steps are 0): it can only be cancelled";
   }

@@ -12,6 +12,7 @@
 #include "coordinator/state/recovery/known_checkpoints.h"
 #include "coordinator/state/recovery/program_steps.h"
 #include "coordinator/state/recovery/save_history.h"
+#include "core/spec/keeping.h"
 
 namespace gg {
 namespace {
@@ -59,6 +60,17 @@ Decision Count(const ClusterState& state, const Job& job, const input::WorkerChe
   return decision;
 }
 
+// The other members take no part in a checkpoint by the clock, and must not use its number.
+void TellOfLoneCheckpoint(const ClusterState& state, const Job& job, Rank writer,
+                          const CheckpointReport& report, Decision* decision) {
+  if (report.workers != 1 || job.spec.checkpoint.time_share == 0) return;
+  for (Rank rank = 0; rank < std::ssize(job.members); ++rank) {
+    if (rank == writer) continue;
+    Tell(state, job.members[rank].worker.worker_id,
+         command::CheckpointTaken{job.id, IdOf(report.name).number}, decision);
+  }
+}
+
 // Also in an earlier start.
 bool WasMember(const Job& job, const std::string& worker_id) {
   return RankOf(job, worker_id) >= 0 || job.index.former.contains(worker_id);
@@ -69,8 +81,9 @@ bool WasMember(const Job& job, const std::string& worker_id) {
 Decision OnCheckpointed(const ClusterState& state, const Job& job, Rank rank,
                         const input::WorkerCheckpointed& in, absl::Time now) {
   const CheckpointReport& report = in.report;
-  if (report.error.empty()) return Count(state, job, in, now);
-  Decision decision;
+  Decision decision = report.error.empty() ? Count(state, job, in, now) : Decision();
+  TellOfLoneCheckpoint(state, job, rank, report, &decision);
+  if (report.error.empty()) return decision;
   decision.events.push_back(
       event::JobNoted{job.id,
                       {now, true, "CheckpointFailed",
@@ -126,7 +139,8 @@ bool SavesOnNotice(const Job& job) {
 }
 
 absl::Duration SaveWait(const Job& job) {
-  const bool is_worth_it = HasVisibleSaves(job) && !SavesOnNotice(job);
+  const bool is_due = job.spec.script.ddp || HasScheduledCheckpoints(job.spec.checkpoint);
+  const bool is_worth_it = is_due && HasVisibleSaves(job) && !SavesOnNotice(job);
   return absl::Seconds(is_worth_it ? job.spec.checkpoint.save_wait_seconds : 0);
 }
 

@@ -97,7 +97,7 @@ std::optional<Artifact> FindUpload(Session& session, const JobClient& client, co
   if (absl::IsPermissionDenied(artifacts.status()) && !found.ok())
     session.Warn(std::string(artifacts.status().message()));
   for (const Artifact& artifact : artifacts.value_or(std::vector<Artifact>())) {
-    if (artifact.job_id().empty() ||
+    if (artifact.job_id().empty() || artifact.name() == kFilesArtifact ||
         (!options.checkpoint.empty() && artifact.name() != options.checkpoint))
       continue;
     if (!found.ok() || ParseCheckpointName(artifact.name()) > ParseCheckpointName(found->name))

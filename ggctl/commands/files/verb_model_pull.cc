@@ -8,9 +8,11 @@
 #include <vector>
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "core/spec/script_rules.h"
 #include "core/status.h"
 #include "files/retention.h"
 #include "ggctl/client/delivery.h"
+#include "ggctl/client/script_files_pull.h"
 #include "ggctl/client/transfers.h"
 #include "ggctl/commands/job_option.h"
 #include "ggctl/commands/verb.h"
@@ -18,6 +20,7 @@
 #include "ggctl/output/format.h"
 #include "ggctl/output/views/script_job.h"
 #include "platform/file.h"
+#include "proto/codec/job_spec_codec.h"
 #include "proto/json/documents.h"
 
 namespace gg {
@@ -91,7 +94,12 @@ absl::Status PullModelOf(Session& session, const std::string& name, const std::s
   FileClient files(TransferOptions(session, client));
   GG_ASSIGN_OR_RETURN(const std::vector<Artifact> artifacts, files.List(job->id()));
   const auto model = std::ranges::find(artifacts, kModelArtifact, &Artifact::name);
+  const JobSpec spec = FromProto(job->spec());
+  std::filesystem::path path = out;
   if (model == artifacts.end()) {
+    GG_RETURN_IF_ERROR(PullScriptFiles(session, files, spec, artifacts,
+                                       HasFileEnding(out) ? path.parent_path() : path,
+                                       /*has_output=*/false));
     return absl::FailedPreconditionError(absl::StrCat("the coordinator has no model of job/",
                                                       job->spec().name(), ": ", WhyNoModel(*job)));
   }
@@ -101,7 +109,6 @@ absl::Status PullModelOf(Session& session, const std::string& name, const std::s
         absl::StrCat(gap, ". See `ggctl logs ", job->spec().name(),
                      " --events` and try again, or take the rest with --incomplete"));
   }
-  std::filesystem::path path = out;
   const std::filesystem::path own = OwnFilesOf(*model)[0].name();
   if (std::error_code none; !path.has_filename() || std::filesystem::is_directory(path, none)) {
     path /= own;
@@ -122,6 +129,9 @@ absl::Status PullModelOf(Session& session, const std::string& name, const std::s
   for (const std::string& warning : ScriptWarnings(*job)) session.Warn(warning);
   GG_RETURN_IF_ERROR(
       PullModel(session, client, *model, path, ShardsOf(*model, artifacts, job->restarts())));
+  GG_RETURN_IF_ERROR(PullScriptFiles(session, files, spec, artifacts,
+                                     model->is_directory() ? path : path.parent_path(),
+                                     model->is_directory()));
   // After an error, the coordinator merely keeps the job longer.
   if (gap.empty() && is_final) files.NotePull(*model).IgnoreError();
   return absl::OkStatus();

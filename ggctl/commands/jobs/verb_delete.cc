@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "core/spec/keeping.h"
 #include "core/status.h"
 #include "ggctl/client/selector.h"
 #include "ggctl/commands/verb.h"
@@ -62,7 +63,7 @@ bool LiesIn(const std::string& path, const std::string& folder) {
 absl::Status DeleteCheckpointsOf(JobClient& client, const std::string& id) {
   GG_ASSIGN_OR_RETURN(const v1::Job job, client.Get(id));
   if (!IsFinal(job.state()) || job.spec().checkpoint().folder().empty() ||
-      job.spec().script().ddp())
+      job.spec().script().ddp() || IsWorkersOwnPath(job.spec().checkpoint().folder()))
     return absl::OkStatus();
   GG_ASSIGN_OR_RETURN(const std::string folder, RunFolderOf(job));
   GG_ASSIGN_OR_RETURN(const std::vector<v1::Job> all, client.List());

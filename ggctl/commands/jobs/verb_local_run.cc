@@ -8,6 +8,7 @@
 
 #include "absl/status/statusor.h"
 #include "ggctl/client/local_run.h"
+#include "ggctl/client/run_directory.h"
 #include "ggctl/client/worker_places.h"
 #include "ggctl/commands/verb.h"
 #include "ggctl/input/job_input.h"
@@ -22,12 +23,14 @@ Action AddLocalRun(CLI::App& app) {
     std::optional<int64_t> workers;
     std::vector<std::string> topology;
     LocalRunOptions run;
+    bool keeps_nothing = false;
   };
   auto options = std::make_shared<Options>();
   AddJobInput(app, &options->input);
   AddWorkersOption(app, &options->workers);
   AddProcessesOption(app, &options->input.sets);
   AddSecretOption(app, &options->input.sets);
+  AddNoKeepOption(app, &options->keeps_nothing);
   AddPlacesOption(app, &options->topology);
   AddOutput(app, &options->run.output, {{"json", "the outcome as one JSON object"}, kYamlForm});
   AddScriptOutputOption(app, &options->run.script_output);
@@ -44,6 +47,15 @@ Action AddLocalRun(CLI::App& app) {
     ExitCode code = ExitCode::kOk;
     std::vector<Override> overrides;
     if (!AddWorkers(session, options->input, options->workers, &overrides, &code)) return code;
+    std::optional<LocalRunDirectory> directory;
+    if (!options->keeps_nothing) {
+      options->input.keeps_in = directory.emplace().path();
+      if (options->input.keeps_in.empty()) {
+        return session.Fail(ExitCode::kUsage,
+                            "neither this directory nor your home directory is writable, so the "
+                            "run cannot keep its model: change the directory, or add --no-keep");
+      }
+    }
     const JobPlace place = {.here = true, .topology = options->topology};
     std::optional<JobSpec> spec = LoadJob(session, options->input, overrides, place, &code);
     if (!spec.has_value()) return code;

@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "core/spec/keeping.h"
 #include "core/status.h"
 #include "ggctl/client/delivery.h"
 #include "ggctl/client/program_saves.h"
@@ -168,9 +169,9 @@ std::optional<JobSpec> NewSpec(Session& session, const v1::Job& job, const Begin
   } else if (beginning.folder != checkpoint.resume_from) {
     const bool resumes = !beginning.folder.empty();
     checkpoint.resume_job = resumes && (is_uploaded || checkpoint.upload) ? job.id() : "";
-    // Each job is unpacked into a directory of its own.
+    // Each job has a directory of its own.
     checkpoint.resume_from =
-        resumes && is_uploaded
+        resumes && (is_uploaded || IsWorkersOwnPath(beginning.folder))
             ? (std::filesystem::path("..") / job.id() / beginning.folder).string()
             : beginning.folder;
   }

@@ -4,6 +4,7 @@
 #include <optional>
 #include <vector>
 
+#include "core/spec/keeping.h"
 #include "ggctl/client/submission.h"
 #include "ggctl/commands/verb.h"
 #include "ggctl/input/job_input.h"
@@ -18,17 +19,19 @@ Action AddSubmitOrApply(CLI::App& app, bool applies) {
     std::optional<int64_t> workers;
     SubmissionOptions submission;
     std::string key;
+    bool keeps_nothing = false;
   };
   auto options = std::make_shared<Options>();
   AddJobInput(app, &options->input);
   AddWorkersOption(app, &options->workers);
   AddProcessesOption(app, &options->input.sets);
   AddSecretOption(app, &options->input.sets);
+  AddNoKeepOption(app, &options->keeps_nothing);
 
   app.add_flag_callback(
       "--upload-checkpoints",
       [options] { options->input.sets.emplace_back("checkpoint.upload=true"); },
-      "Keep checkpoints at the coordinator too; sets checkpoint.upload");
+      "Copy the checkpoints of a checkpoint.folder to the coordinator; sets checkpoint.upload");
   AddSubmissionOptions(app, &options->submission);
   if (applies) {
     app.add_option("--key", options->key,
@@ -42,6 +45,7 @@ Action AddSubmitOrApply(CLI::App& app, bool applies) {
     if (!AddWorkers(session, options->input, options->workers, &overrides, &code)) return code;
     const auto packed = options->submission.Pack(&overrides);
     if (!packed.ok()) return session.Fail(packed.status());
+    if (!options->keeps_nothing) options->input.keeps_in = kWorkersOwnDirectory;
     const std::optional<JobSpec> spec =
         LoadJob(session, options->input, overrides, {.uploaded = packed->has_value()}, &code);
     if (!spec.has_value()) return code;

@@ -38,7 +38,8 @@ def submit_arguments(ranks: int, elastic: bool) -> list[str]:
     command[0] = command[0].replace("=", "?") or "python"
 
     def arguments(*size: str) -> list[str]:
-        return [*(["-f", file] if file else []), *size, *settings, "--", *command]
+        # The launcher's script stays on its machine with its own files.
+        return [*(["-f", file] if file else []), "--no-keep", *size, *settings, "--", *command]
 
     if not elastic:
         return arguments("--workers", str(ranks))

@@ -110,8 +110,6 @@ class Hello(TypedDict, total=False):
     sync: Literal["none", "gradients"]
     final_average: bool
     identical_replicas: bool
-    output_directory: str
-    output_since_ns: int
     traits: bool
     reports: bool
     lanes: bool

@@ -500,8 +500,6 @@ class Session:
         if not self.worker.is_absent:
             self.state.edits.mark_final()
         self.succession.end_training()
-        if self.worker.rank == self.worker.group.rank == 0:
-            self.state.output.warn_of_lost()
         for key in sorted(self.state.replica.copies.absent()):
             self.worker.warn(f"weight_copies names {key!r}, but no optimizer has had that key in its state")
         self.worker.calls.detach()

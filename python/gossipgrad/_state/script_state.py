@@ -24,7 +24,6 @@ from .._replica.model import Model, Optimizers, Overrides, plain
 from .._replica.replica import Replica
 from .._replica.training_checks import FIRST_STEPS, Checks
 from .clock import Clock
-from .output_files import OutputFiles
 from .resume_state import KEY, Extras, Part, Stateful
 from .tracked_objects import Tracked
 
@@ -66,11 +65,9 @@ class State:
         self.replica = Replica(model, mixes_statistics)
         self.momentum = Momentum(model.weights, model.optimizers, model.overrides.adam_correction)
         self.edits = Edits(self.replica)
-        self.output = OutputFiles(hello.get("output_directory", ""), hello.get("output_since_ns", 0), warn)
         self.unmixed = Unmixed(model, mixes_statistics, script.unshared)
         self.later = later = LaterOptimizers(model.optimizers, model.names)
         stored = [*script.stored, Part("later optimizers", later.state_dict, later.load_state_dict)]
-        stored.append(Part("output files", self.output.listing, self.output.receive))
         self.extras = Extras(model, script.tracked, stored, self.unmixed, is_first=hello["rank"] == 0)
         self.schedulers = Schedulers(model.optimizers, script.tracked, script.paces, clock.planned)
         self.epoch = self.order_seed = 0
@@ -86,7 +83,7 @@ class State:
     def watch(self) -> None:
         """Call when the memory is shared."""
         self.checks = Checks(self._model, self._hello, self._warn)
-        self.tracked = Tracked(self._script.tracked, self._model, self.unmixed, self.checks, self.output, self._warn)
+        self.tracked = Tracked(self._script.tracked, self._model, self.unmixed, self.checks, self._warn)
 
     def verify_first_step(self) -> None:
         """Only after that has the optimizer a state."""
@@ -116,7 +113,6 @@ class State:
         """The states that travel from or to rank 0 before the next step."""
         self._after_epoch = after_epoch = self._clock.ended_epoch
         self._steps += stepped
-        self.output.is_writer = is_writer
         changing = self.unmixed.end_step(after_epoch is not None)
         # Rank 0 alone may have changed one. The others wait to hear of that where they have just met anyway.
         met = after_epoch is not None or self._hello.get("identical_replicas")

@@ -21,7 +21,6 @@ from .._replica.broadcast import tensors_of
 from .._replica.buffers_and_frozen import Unmixed
 from .._replica.model import Model
 from .._replica.training_checks import Checks
-from .output_files import OutputFiles
 from .resume_state import Part, Stateful
 
 # Between the ends of epochs, rank 0 sends its objects as often as these allow.
@@ -38,13 +37,11 @@ class Tracked:
         model: Model,
         unmixed: Unmixed,
         checks: Checks,
-        output: OutputFiles,
         warn: Warn,
     ) -> None:
         self._objects, self._optimizers, self._unmixed = objects, model.optimizers, unmixed
         self._module, self._device, self._checks, self._warn = model.module, model.device, checks, warn
         self._group = model.group
-        self._output = output
         self._due_at = time.monotonic() + _MIN_INTERVAL_SECONDS
         self._post: dict[str, Any] | None = None  # rank 0's newest, until it is applied
         self._omitted: list[int | str] = []  # the keys of the objects that rank 0 need not send
@@ -60,7 +57,6 @@ class Tracked:
     def dump(self, after_epoch: int | None) -> bytearray:
         began = time.monotonic()
         post = {**self.state(), "after_epoch": after_epoch, "checks": self._checks.facts(), "omitted": self._omitted}
-        post["output"] = self._output.listing()
         for key in post["states"].keys() & self._omitted:
             post["states"][key] = _packed(None)
         file = safetensors.dumps(post)
@@ -88,8 +84,6 @@ class Tracked:
     def receive(self, file: bytearray) -> None:
         self._post = safetensors.loads(file)
         self._checks.compare_updates(self._post["checks"])
-        if "output" in self._post:  # a rank 0 of 0.5.0 sends none
-            self._output.receive(self._post["output"])
 
     def begin_step(self, epoch: int, comparable: bool, has_epochs: bool) -> None:
         """`comparable`: this is the epoch's first step, and all workers have taken the same steps."""

@@ -157,6 +157,7 @@ TEST_F(PlacementTest, AFailedDownloadIsReportedAndAnotherWorkerTries) {
 }
 
 TEST_F(PlacementTest, NewMachinesMayHaveOtherCodeButNotOtherData) {
+  spec_.script.mismatch = "warn";
   TrainAndPause();
   Add("new", kNewest);
   Feed(input::ResumeJob{"job"});
@@ -196,6 +197,7 @@ TEST_F(PlacementTest, APortMayOpenWithinAMinute) {
 }
 
 TEST_F(PlacementTest, TheOddScriptIsNamedAndAbsentTraitsAreNot) {
+  spec_.script.mismatch = "warn";
   spec_.script.command = {"python"};
   spec_.workers.max = 4;
   for (const char* id : {"a", "b", "c"}) Add(id);

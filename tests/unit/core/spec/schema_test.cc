@@ -46,7 +46,7 @@ TEST(Schema, EveryFieldReachesAMemberOfItsOwn) {
 
 TEST(Schema, CoversEveryMemberOfTheSpec) {
   // Grows with job_spec.h: a member without a line in the table is one that nobody can set.
-  EXPECT_EQ(Fields().size(), 2u + 11 + 23 + 11 + 12 + 10 + 34 + 10 + 13 + 11 + 13);
+  EXPECT_EQ(Fields().size(), 2u + 11 + 23 + 11 + 12 + 10 + 34 + 10 + 13 + 12 + 13);
 }
 
 TEST(Schema, DefaultsAreInRangeAndAmongTheChoices) {

@@ -154,6 +154,7 @@ items:
         wait_seconds: 300.0
         resume_job: ""
         save_wait_seconds: 1800.0
+        time_share: 0.0
     status:
       state: Succeeded
       reason: ""
