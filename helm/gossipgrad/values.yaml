@@ -113,9 +113,9 @@ coordinator:
   persistence:
     # -- Keep jobs across restarts
     enabled: true
-    # -- Volume size; it holds each job's log, uploads, checkpoints and model, so raise it for runs and scripts
-    # @schema {$ref: quantity}
-    size: 1Gi
+    # -- Volume size; it holds each job's log, uploads, checkpoints and model. Empty = 100Gi, or the size that the release already has
+    # @schema {$ref: optionalQuantity}
+    size: ""
     # -- Storage class; empty = cluster default, "-" = none
     # @schema {pattern: '^(-|[a-z0-9]([-a-z0-9.]*[a-z0-9])?)?$'}
     storageClass: ""

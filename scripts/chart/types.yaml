@@ -14,6 +14,7 @@ secretNames:
 
 port: {type: integer, minimum: 1, maximum: 65535}
 quantity: {type: string, pattern: '^[1-9][0-9]{0,9}([.][0-9]{1,3})?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$'}
+optionalQuantity: {type: string, pattern: '^([1-9][0-9]{0,9}([.][0-9]{1,3})?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?)?$'}
 hours: {type: string, pattern: '^[1-9][0-9]{0,5}h([0-9]{1,2}m)?$'}
 seconds: {type: string, pattern: '^[1-9][0-9]{0,5}(s|m|h)$'}
 schedule: {type: string, pattern: '^(@[a-z]+|[^ ]+( [^ ]+){4})$', examples: ["*/30 * * * *", "@weekly"]}

@@ -24,7 +24,7 @@ all:
         - ReadWriteOnce
         resources:
           requests:
-            storage: 1Gi
+            storage: 100Gi
         storageClassName: fast
   StatefulSet/train-gossip-worker:
     podManagementPolicy: Parallel
@@ -67,7 +67,7 @@ cpu:
         - ReadWriteOnce
         resources:
           requests:
-            storage: 1Gi
+            storage: 100Gi
   StatefulSet/train-gossipgrad-worker:
     podManagementPolicy: Parallel
     selector:

@@ -82,7 +82,7 @@ def test_a_value_that_a_release_lacks_gets_todays_default(released, release, pro
     """--reuse-values replaces the chart's defaults by those of the installed release, as this test does."""
     reused = shutil.copytree(CHART, tmp_path / "gossipgrad")
     shutil.copy(released[release] / "gossipgrad/values.yaml", reused)
-    flags = [f"--values={profile_file(profile)}", *flags]
+    flags = [f"--values={profile_file(profile)}", "--set=coordinator.persistence.size=1Gi", *flags]
     done = helm("template", "a", reused, *flags, check=False)
     assert done.returncode == 0, done.stderr
     assert objects_of(done.stdout) == objects_of(helm("template", "a", CHART, *flags).stdout)
@@ -168,6 +168,12 @@ def test_a_pool_of_each_release_is_upgraded_while_it_trains(released, tmp_path):
         await_training(max(step, status()["progress"]["step"]))
         tags = {pod["spec"]["containers"][0]["image"].split(":")[1] for pod in space.get("/api/v1", "pods")["items"]}
         assert tags == {yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]}
+
+        # Without --reuse-values, today's defaults apply. They must not change the release.
+        path = f"statefulsets/{name}-gossipgrad-coordinator"
+        before = space.get("/apis/apps/v1", path)["spec"]
+        assert "claim of 1Gi" in space.helm("upgrade", name, CHART, values=values)
+        assert space.get("/apis/apps/v1", path)["spec"] == before
 
     with cluster(tmp_path, volumes=len(RELEASES)) as plane:
         side_by_side(upgrade, list(zip(RELEASES, itertools.cycle(HELMS))))

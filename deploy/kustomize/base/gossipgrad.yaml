@@ -234,7 +234,7 @@ spec:
       - ReadWriteOnce
       resources:
         requests:
-          storage: 1Gi
+          storage: 100Gi
 ---
 apiVersion: apps/v1
 kind: StatefulSet

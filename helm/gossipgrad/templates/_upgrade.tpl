@@ -63,3 +63,24 @@ another version of the chart has made keeps them until it is deleted. For any ot
 {{- end }}
 {{- toJson $kept }}
 {{- end }}
+
+{{/* Prints the coordinator's StatefulSet as JSON. It is empty at an installation, and if Helm sees no cluster. */}}
+{{- define "gossipgrad.coordinator.existing" -}}
+{{- $existing := dict }}
+{{- if .Release.IsUpgrade }}
+{{- $existing = lookup "apps/v1" "StatefulSet" .Release.Namespace (include "gossipgrad.coordinator.name" .) }}
+{{- end }}
+{{- toJson $existing }}
+{{- end }}
+
+{{/*
+Prints the size of the coordinator's claim. Kubernetes refuses a change to it, so the default applies only to a new
+StatefulSet. The default is what gg-coordinator --files-gib allows.
+*/}}
+{{- define "gossipgrad.coordinator.claimSize" -}}
+{{- $size := "100Gi" }}
+{{- range include "gossipgrad.coordinator.existing" . | fromJson | dig "spec" "volumeClaimTemplates" list }}
+{{- $size = .spec.resources.requests.storage }}
+{{- end }}
+{{- .Values.coordinator.persistence.size | default $size }}
+{{- end }}

@@ -24,5 +24,6 @@ spec:
           {{- toYaml . | nindent 10 }}
         {{- end }}
       spec:
-        {{- include "gossipgrad.claimSpec" $coordinator.persistence | nindent 8 }}
+        {{- $size := dict "size" (include "gossipgrad.coordinator.claimSize" .) }}
+        {{- include "gossipgrad.claimSpec" (merge $size $coordinator.persistence) | nindent 8 }}
   {{- end }}
