@@ -1,4 +1,4 @@
-# A run without Helm, for the cluster release `gossip`. In your copy, change the name, the image and the end of `args`.
+# A run without Helm, for the cluster release `gossip`. In your copy, change the name, both images and the end of `args`.
 # scripts/sync-chart renders this file from helm/gossipgrad-run.
 apiVersion: batch/v1
 kind: Job
@@ -25,13 +25,15 @@ spec:
       - action: Ignore
         onPodConditions: [{type: DisruptionTarget, status: "True"}]
       - action: Ignore
-        onExitCodes: {containerName: worker, operator: In, values: [143]}
+        onExitCodes: {operator: In, values: [143]}
   template:
     metadata:
       labels:
         app.kubernetes.io/component: run
         app.kubernetes.io/name: gossipgrad-run
         gossipgrad.dev/cluster: gossip
+      annotations:
+        kubectl.kubernetes.io/default-container: worker
     spec:
       restartPolicy: Never
       automountServiceAccountToken: false
@@ -47,9 +49,8 @@ spec:
         runAsUser: 65532
         seccompProfile:
           type: RuntimeDefault
-      containers:
-        - name: worker
-          image: "registry.example.com/train:1"
+      initContainers:
+        - name: submit
           # These are arguments of `ggctl apply`.
           args:
             - "--set=checkpoint.folder=/var/lib/gossipgrad/checkpoints"
@@ -62,34 +63,31 @@ spec:
             - "--"
             - "python"
             - "spirals.py"
+          command:
+            - sh
+            - -c
+            - |
+              submit() (
+                set -e
+                fail() { echo "error: $2" >&2; exit "$1"; }
+                command -v ggctl >/dev/null || fail 64 "the image has no ggctl on its PATH: add GossipGraD's wheel to it"
+                security=''
+                if [ "$GG_RUN_TLS" = true ]; then
+                  [ -f /etc/gossipgrad/submit/tls.crt ] ||
+                    fail 77 "the cluster uses TLS, but Secret gossip-gossipgrad-submit-tls is missing or has no tls.crt:
+                  create it from a certificate of the role submit, or set tls.submitSecret"
+                  security=--tls=/etc/gossipgrad/submit
+                fi
+                ggctl --server="$GG_RUN_COORDINATOR" $security --request-timeout=130s \
+                  apply --name="$GG_RUN_NAME" --key="$GG_RUN_UID" "$@"
+              )
+              { submit "$@" 2>&1; echo $? >/run/gossipgrad-submission/code; } | tee /run/gossipgrad-submission/output
+            - submit
+          image: "registry.example.com/train:1"
           resources:
             requests:
               cpu: "1"
               memory: 2Gi
-          command:
-            - sh
-            - -ec
-            - |
-              fail() { echo "error: $2" >&2; exit "$1"; }
-              command -v gg-worker >/dev/null || fail 64 "the image has no gg-worker on its PATH: add GossipGraD's wheel to it"
-              submit_security='' worker_security=--insecure-network
-              if [ "$GG_RUN_TLS" = true ]; then
-                [ -f /etc/gossipgrad/submit/tls.crt ] ||
-                  fail 77 "the cluster uses TLS, but Secret gossip-gossipgrad-submit-tls is missing or has no tls.crt:
-                create it from a certificate of the role submit, or set tls.submitSecret"
-                submit_security=--tls=/etc/gossipgrad/submit
-                [ -f /etc/gossipgrad/worker/tls.crt ] ||
-                  fail 77 "the cluster uses TLS, but Secret gossip-gossipgrad-worker-tls is missing or has no tls.crt:
-                create it from a certificate of the role worker, or set tls.workerSecret"
-                worker_security=--tls=/etc/gossipgrad/worker
-              fi
-              ggctl --server="$GG_RUN_COORDINATOR" $submit_security --request-timeout=130s \
-                apply --name="$GG_RUN_NAME" --key="$GG_RUN_UID" "$@"
-              exec gg-worker --coordinator="$GG_RUN_COORDINATOR" $worker_security --job="$GG_RUN_NAME" --worker-id="$GG_RUN_POD" \
-                --listen=0.0.0.0:7080 --advertise-host="$GG_RUN_POD_IP" --http-listen=0.0.0.0:7081 --topology=host="$GG_RUN_NODE" \
-                --cache-dir=/tmp/gossipgrad --log-format=text --threads="$GG_RUN_CPUS" --allow-scripts \
-                --coordinator-timeout-seconds=120 --grace-seconds=110
-            - start
           env:
             - name: GG_RUN_COORDINATOR
               valueFrom: {configMapKeyRef: {name: gossip-gg-runs, key: coordinator}}
@@ -113,6 +111,80 @@ spec:
               value: "/tmp"
             - name: "USER"
               value: "gossipgrad"
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+          volumeMounts:
+            - {name: gossipgrad-shm, mountPath: /dev/shm}
+            - {name: gossipgrad-submission, mountPath: /run/gossipgrad-submission}
+            - {name: gossipgrad-tmp, mountPath: /tmp}
+            - {name: gossipgrad-work, mountPath: /var/lib/gossipgrad}
+            - {name: gossipgrad-submit, mountPath: /etc/gossipgrad/submit, readOnly: true}
+      containers:
+        - name: worker
+          command:
+            - sh
+            - -ec
+            - |
+              cat /run/gossipgrad-submission/output
+              read -r code </run/gossipgrad-submission/code
+              [ "$code" = 0 ] || exit "$code"
+              fail() { echo "error: $2" >&2; exit "$1"; }
+              command -v gg-worker >/dev/null || fail 64 "the image has no gg-worker on its PATH: add GossipGraD's wheel to it"
+              security=--insecure-network
+              if [ "$GG_RUN_TLS" = true ]; then
+                [ -f /etc/gossipgrad/worker/tls.crt ] ||
+                  fail 77 "the cluster uses TLS, but Secret gossip-gossipgrad-worker-tls is missing or has no tls.crt:
+                create it from a certificate of the role worker, or set tls.workerSecret"
+                security=--tls=/etc/gossipgrad/worker
+              fi
+              exec gg-worker --coordinator="$GG_RUN_COORDINATOR" $security --job="$GG_RUN_NAME" --worker-id="$GG_RUN_POD" \
+                --listen=0.0.0.0:7080 --advertise-host="$GG_RUN_POD_IP" --http-listen=0.0.0.0:7081 --topology=host="$GG_RUN_NODE" \
+                --cache-dir=/tmp/gossipgrad --log-format=text --threads="$GG_RUN_CPUS" --allow-scripts \
+                --coordinator-timeout-seconds=120 --grace-seconds=110
+          image: "registry.example.com/train:1"
+          resources:
+            requests:
+              cpu: "1"
+              memory: 2Gi
+          env:
+            - name: GG_RUN_COORDINATOR
+              valueFrom: {configMapKeyRef: {name: gossip-gg-runs, key: coordinator}}
+            - name: GG_RUN_TLS
+              valueFrom: {configMapKeyRef: {name: gossip-gg-runs, key: tls}}
+            - name: GG_RUN_NAME
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['batch.kubernetes.io/job-name']"}}
+            - name: GG_RUN_NODE
+              valueFrom: {fieldRef: {fieldPath: "spec.nodeName"}}
+            - name: GG_RUN_POD
+              valueFrom: {fieldRef: {fieldPath: "metadata.name"}}
+            - name: GG_RUN_POD_IP
+              valueFrom: {fieldRef: {fieldPath: "status.podIP"}}
+            - name: GG_RUN_UID
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['batch.kubernetes.io/controller-uid']"}}
+            - name: GG_RUN_CPUS
+              valueFrom: {resourceFieldRef: {resource: requests.cpu}}
+            - name: "GOSSIPGRAD_LOCAL_RANK"
+              value: "0"
+            - name: "HOME"
+              value: "/tmp"
+            - name: "USER"
+              value: "gossipgrad"
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+          volumeMounts:
+            - {name: gossipgrad-shm, mountPath: /dev/shm}
+            - {name: gossipgrad-submission, mountPath: /run/gossipgrad-submission}
+            - {name: gossipgrad-tmp, mountPath: /tmp}
+            - {name: gossipgrad-work, mountPath: /var/lib/gossipgrad}
+            - {name: gossipgrad-worker, mountPath: /etc/gossipgrad/worker, readOnly: true}
           ports:
             - {name: transport, containerPort: 7080}
             - {name: http, containerPort: 7081}
@@ -124,21 +196,11 @@ spec:
             httpGet: {path: /livez, port: http}
             timeoutSeconds: 5
             failureThreshold: 6
-          terminationMessagePolicy: FallbackToLogsOnError
-          securityContext:
-            allowPrivilegeEscalation: false
-            capabilities:
-              drop:
-              - ALL
-          volumeMounts:
-            - {name: gossipgrad-shm, mountPath: /dev/shm}
-            - {name: gossipgrad-tmp, mountPath: /tmp}
-            - {name: gossipgrad-work, mountPath: /var/lib/gossipgrad}
-            - {name: gossipgrad-submit, mountPath: /etc/gossipgrad/submit, readOnly: true}
-            - {name: gossipgrad-worker, mountPath: /etc/gossipgrad/worker, readOnly: true}
       volumes:
         - name: gossipgrad-shm
           emptyDir: {medium: Memory, sizeLimit: "2Gi"}
+        - name: gossipgrad-submission
+          emptyDir: {}
         - name: gossipgrad-tmp
           emptyDir: {}
         - name: gossipgrad-work

@@ -13,7 +13,7 @@ CHART = pathlib.Path("helm/gossipgrad")
 KUSTOMIZE = pathlib.Path("deploy/kustomize")
 RUN_CHART = pathlib.Path("helm/gossipgrad-run")
 RUN_HEADER = """\
-# A run without Helm, for the cluster release `gossip`. In your copy, change the name, the image and the end of `args`.
+# A run without Helm, for the cluster release `gossip`. In your copy, change the name, both images and the end of `args`.
 # scripts/sync-chart renders this file from helm/gossipgrad-run.
 """
 MADE = "# Made by scripts/sync-chart of what the chart renders; change that instead.\n"

@@ -124,7 +124,7 @@ def repeated(objects):
     found = []
     for item, pod in pod_templates(objects):
         lists = [("volumes", "name", pod["spec"].get("volumes", []))]
-        for container in pod["spec"]["containers"]:
+        for container in [*pod["spec"].get("initContainers", []), *pod["spec"]["containers"]]:
             lists += [("env", "name", container.get("env", [])), ("ports", "containerPort", container.get("ports", [])),
                       ("volumeMounts", "mountPath", container.get("volumeMounts", []))]
         for what, key, entries in lists:

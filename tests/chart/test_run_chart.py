@@ -2,6 +2,7 @@
 """The run chart renders valid Jobs, whose arguments give ggctl the job that the values describe."""
 
 import json
+import os
 import re
 import subprocess
 
@@ -29,13 +30,17 @@ def container_of(job):
     return job["spec"]["template"]["spec"]["containers"][0]
 
 
+def submitter_of(job):
+    return job["spec"]["template"]["spec"]["initContainers"][0]
+
+
 def expand(text):
     """Does what the kubelet does to arguments and variables."""
     return re.sub(r"\$\$|\$\(\w+\)", lambda match: "$" if match[0] == "$$" else "EXPANDED", text)
 
 
 def training_spec(job, directory):
-    container = container_of(job)
+    container = submitter_of(job)
     env = {item["name"]: item.get("value") for item in container["env"]}
     command = [BIN / "ggctl", "apply", "--name=trial", "--dry-run=client", "-o", "json"]
     command += map(expand, container["args"])
@@ -143,12 +148,33 @@ def test_a_pod_may_lock_memory_only_on_request():
     assert opened["allowPrivilegeEscalation"]
 
 
-def test_a_second_command_fails_the_job_without_a_retry(tmp_path, capfd):
-    job = job_of({"command": "sh prepare.sh\nsh train.sh\n"})
-    with pytest.raises(subprocess.CalledProcessError) as refusal:
-        training_spec(job, tmp_path)
-    assert "sh train.sh" in capfd.readouterr().err
-    assert refusal.value.returncode in job["spec"]["podFailurePolicy"]["rules"][0]["onExitCodes"]["values"]
+@pytest.mark.parametrize(
+    ("command", "tls", "words"),
+    [("sh prepare.sh\nsh train.sh\n", "false", "sh train.sh"), ("true", "true", "submit-tls is missing")],
+)
+def test_the_workers_container_says_why_a_job_is_refused_and_fails_it_without_a_retry(command, tls, words, tmp_path):
+    job = job_of({"command": command})
+    env = {item["name"]: expand(item.get("value", "a")) for item in container_of(job)["env"]}
+    env |= {"PATH": f"{BIN}:{os.environ['PATH']}", "HOME": str(tmp_path)}
+    env |= {"GG_RUN_COORDINATOR": "127.0.0.1:1", "GG_RUN_TLS": tls}
+
+    def run(container):
+        words = [*container["command"], *container.get("args", [])]
+        words = [re.sub("/run/gossipgrad-submission|/etc/gossipgrad", str(tmp_path), expand(word)) for word in words]
+        return subprocess.run(words, env=env, cwd=tmp_path, text=True, capture_output=True, check=False)
+
+    assert run(submitter_of(job)).returncode == 0
+    worker = run(container_of(job))
+    assert words in worker.stdout
+    assert worker.returncode in job["spec"]["podFailurePolicy"]["rules"][0]["onExitCodes"]["values"]
+
+
+def test_only_the_init_container_has_the_key_that_submits():
+    job = job_of(SCRIPT | {"tls": {"submitSecret": "submits", "workerSecret": "works"}})
+    volumes = job["spec"]["template"]["spec"]["volumes"]
+    secrets = {volume["name"]: volume["secret"]["secretName"] for volume in volumes if "secret" in volume}
+    for container, secret in (submitter_of(job), "submits"), (container_of(job), "works"):
+        assert [secrets[mount["name"]] for mount in container["volumeMounts"] if mount["name"] in secrets] == [secret]
 
 
 def test_the_worker_has_every_flag_and_gets_each_once():

@@ -90,6 +90,12 @@ def test_arguments_and_variables_reach_the_script_unchanged(user):
     assert json.dumps([*words, "$(HOME) $$", "abc"]) in run.logs()
 
 
+def test_a_script_has_no_key_that_submits(user):
+    run = Run(user, "keyless")
+    run.install(command=["sh", "-c", "! test -e /etc/gossipgrad/submit"], ddp=True)
+    run.ends("Complete")
+
+
 def test_a_cancelled_run_fails(user):
     run = Run(user, "cancelled")
     run.install(job=ENDLESS)

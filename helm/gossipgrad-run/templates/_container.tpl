@@ -25,3 +25,91 @@
 {{- end }}
 {{- toYaml $context }}
 {{- end }}
+
+{{/* Prints the names of the Pod's emptyDir volumes as JSON, by their paths. A mount of the user replaces one. */}}
+{{- define "run.scratch" -}}
+{{- $scratch := dict "/tmp" "tmp" "/var/lib/gossipgrad" "work" "/dev/shm" "shm" }}
+{{- range .Values.volumeMounts }}{{ $_ := unset $scratch (clean .mountPath) }}{{ end }}
+{{- if not (include "run.oneContainer" . | fromJson) }}{{ $_ := set $scratch "/run/gossipgrad-submission" "submission" }}{{ end }}
+{{- toJson $scratch }}
+{{- end }}
+
+{{/*
+Takes (list ROOT ROLES), and prints what both containers have, with the keys of these roles. ggctl needs the user's
+variables and volumes too, since a job file can refer to them. Equal resources add nothing to the Pod's request.
+*/}}
+{{- define "run.container" -}}
+{{- $roles := last . }}
+{{- with first . -}}
+image: {{ required "image is required: --set image=REGISTRY/train:1" .Values.image | quote }}
+{{- with .Values.imagePullPolicy }}
+imagePullPolicy: {{ . }}
+{{- end }}
+resources:
+  {{- include "run.resources" . | fromJson | toYaml | nindent 2 }}
+env:
+  {{- include "run.env" . | trim | nindent 2 }}
+{{- $masksSecrets := include "run.masksSecrets" . }}
+{{- with .Values.envFrom }}
+envFrom:
+  {{- toYaml . | nindent 2 }}
+  {{- range $index, $source := . }}
+  {{- with and $masksSecrets $source.secretRef }}
+  - prefix: {{ printf "GOSSIPGRAD_MASK_%d_%s" $index (default "" $source.prefix) | quote }}
+    secretRef: {{ toJson . }}
+  {{- end }}
+  {{- end }}
+{{- end }}
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  {{- include "run.securityContext" . | nindent 2 }}
+volumeMounts:
+  {{- range $path, $name := include "run.scratch" . | fromJson }}
+  - {name: gossipgrad-{{ $name }}, mountPath: {{ $path }}}
+  {{- end }}
+  {{- range compact (append $roles (and .Values.files "files")) }}
+  - {name: gossipgrad-{{ . }}, mountPath: /etc/gossipgrad/{{ . }}, readOnly: true}
+  {{- end }}
+  {{- with .Values.volumeMounts }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Prints the list of a container's variables. */}}
+{{- define "run.env" -}}
+{{- $jobFile := include "run.jobFile" . }}
+{{- $resources := include "run.resources" . | fromJson }}
+{{- $masksSecrets := include "run.masksSecrets" . }}
+{{- range $name, $key := dict "GG_RUN_COORDINATOR" "coordinator" "GG_RUN_TLS" "tls" }}
+- name: {{ $name }}
+  valueFrom: {configMapKeyRef: {name: {{ include "run.clusterConfigMap" $ }}, key: {{ $key }}}}
+{{- end }}
+{{- range $name, $path := dict
+      "GG_RUN_NAME" "metadata.labels['batch.kubernetes.io/job-name']"
+      "GG_RUN_UID" "metadata.labels['batch.kubernetes.io/controller-uid']"
+      "GG_RUN_POD" "metadata.name" "GG_RUN_POD_IP" "status.podIP" "GG_RUN_NODE" "spec.nodeName" }}
+- name: {{ $name }}
+  valueFrom: {fieldRef: {fieldPath: {{ quote $path }}}}
+{{- end }}
+- name: GG_RUN_CPUS
+  valueFrom: {resourceFieldRef: {resource: {{ dig "limits" "cpu" "" $resources | empty | ternary "requests" "limits" }}.cpu}}
+{{- /* Libraries keep caches in HOME, and torch asks for the name of a user whom the image may not know. */}}
+{{- $env := dict "HOME" "/tmp" "USER" "gossipgrad" "GOSSIPGRAD_LOCAL_RANK" "0" }}
+{{- with $jobFile }}{{ $_ := set $env "GG_RUN_JOB_FILE" . }}{{ end }}
+{{- range $name, $value := .Values.env }}{{ $_ := set $env $name $value }}{{ end }}
+{{- /* The worker masks the values of GOSSIPGRAD_MASK_* in a script's output. */}}
+{{- range $name, $value := .Values.env }}
+{{- if and $masksSecrets (kindIs "map" $value) }}
+{{- if dig "valueFrom" "secretKeyRef" "" $value }}{{ $_ := set $env (print "GOSSIPGRAD_MASK_" $name) $value }}{{ end }}
+{{- end }}
+{{- end }}
+{{- range $name, $value := $env }}
+- name: {{ quote $name }}
+  {{- if kindIs "map" $value }}
+  {{- toYaml $value | nindent 2 }}
+  {{- else }}
+  value: {{ include "run.literal" $value }}
+  {{- end }}
+{{- end }}
+{{- end }}

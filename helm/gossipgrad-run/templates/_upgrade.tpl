@@ -3,13 +3,19 @@ Kubernetes refuses a change to a Job's Pods. So where this chart would choose ot
 run, an upgrade follows the existing Job. A change by the user still reaches Kubernetes, and is refused there.
 */}}
 
-{{/* Prints the container of the Job that is being upgraded as JSON. It is empty if there is none, or Helm sees no cluster. */}}
+{{/* Prints the worker's container in the Job that is being upgraded as JSON. It is empty if there is none, or Helm sees no cluster. */}}
 {{- define "run.existingContainer" -}}
-{{- $containers := list }}
-{{- if .Release.IsUpgrade }}
-{{- $containers = lookup "batch/v1" "Job" .Release.Namespace .Release.Name | dig "spec" "template" "spec" "containers" list }}
+{{- /* Each lookup is a request to the API server, so the root context keeps the answer. */}}
+{{- if and .Release.IsUpgrade (not (hasKey . "existingJob")) }}
+{{- $_ := set . "existingJob" (lookup "batch/v1" "Job" .Release.Namespace .Release.Name) }}
 {{- end }}
-{{- first $containers | default dict | toJson }}
+{{- default dict .existingJob | dig "spec" "template" "spec" "containers" list | first | default dict | toJson }}
+{{- end }}
+
+{{/* Prints that container if it also submits the job, as up to chart 0.6.0. Such a run keeps its shell script. */}}
+{{- define "run.oneContainer" -}}
+{{- $existing := include "run.existingContainer" . | fromJson }}
+{{- empty $existing.args | ternary dict $existing | toJson }}
 {{- end }}
 
 {{/* Prints "true" unless an existing Job has no GOSSIPGRAD_MASK_* copies of Secrets, which chart 0.4.0 did not make. */}}

@@ -1,14 +1,10 @@
 {{- $training := include "run.training" . | fromJson }}
 {{- $secrets := include "run.secrets" . | fromJson }}
-{{- $jobFile := include "run.jobFile" . }}
-{{- $resources := include "run.resources" . | fromJson }}
-{{- $masksSecrets := include "run.masksSecrets" . }}
+{{- $oneContainer := include "run.oneContainer" . | fromJson }}
 {{- $tolerations := default list .Values.tolerations }}
 {{- if $training.gpus }}
 {{- $tolerations = append $tolerations (dict "key" "nvidia.com/gpu" "operator" "Exists" "effect" "NoSchedule") }}
-{{- end }}
-{{- $scratch := dict "/tmp" "tmp" "/var/lib/gossipgrad" "work" "/dev/shm" "shm" }}
-{{- range .Values.volumeMounts }}{{ $_ := unset $scratch (clean .mountPath) }}{{ end -}}
+{{- end -}}
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -48,12 +44,13 @@ spec:
       - action: Ignore
         onPodConditions: [{type: DisruptionTarget, status: "True"}]
       - action: Ignore
-        onExitCodes: {containerName: worker, operator: In, values: [143]}
+        onExitCodes: { {{- if $oneContainer }}containerName: worker, {{ end }}operator: In, values: [143]}
   template:
     metadata:
       labels:
         {{- include "run.labels" . | nindent 8 }}
-      {{- with .Values.podAnnotations }}
+      {{- $annotations := empty $oneContainer | ternary (dict "kubectl.kubernetes.io/default-container" "worker") dict }}
+      {{- with merge (dict) (default dict .Values.podAnnotations) $annotations }}
       annotations:
         {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -73,74 +70,34 @@ spec:
       {{- range $key, $value := set $placement "tolerations" $tolerations }}
       {{- if $value }}{{ dict $key $value | toYaml | nindent 6 }}{{ end }}
       {{- end }}
-      containers:
-        - name: worker
-          image: {{ required "image is required: --set image=REGISTRY/train:1" .Values.image | quote }}
-          {{- with .Values.imagePullPolicy }}
-          imagePullPolicy: {{ . }}
-          {{- end }}
+      {{- if not $oneContainer }}
+      initContainers:
+        - name: submit
           # These are arguments of `ggctl apply`.
           args:
-            {{- if $jobFile }}
-            - "--filename=-"
-            {{- end }}
-            {{- range $path, $value := $training.sets }}
-            - {{ include "run.literal" (printf "--set=%s=%s" $path $value) }}
-            {{- end }}
-            {{- if and .Values.command (kindIs "slice" .Values.command) }}
-            {{- range prepend .Values.command "--" }}
-            - {{ include "run.literal" . }}
-            {{- end }}
-            {{- end }}
-          resources:
-            {{- toYaml $resources | nindent 12 }}
+            {{- include "run.applyArguments" . | trim | nindent 12 }}
+          command:
+            - sh
+            - -c
+            - |
+              {{- include "run.submit" . | nindent 14 }}
+            - submit
+          {{- include "run.container" (list . (list "submit")) | nindent 10 }}
+      {{- end }}
+      containers:
+        - name: worker
+          {{- if $oneContainer }}
+          args:
+            {{- include "run.applyArguments" . | trim | nindent 12 }}
+          command: {{ toJson $oneContainer.command }}
+          {{- include "run.container" (list . (list "submit" "worker")) | nindent 10 }}
+          {{- else }}
           command:
             - sh
             - -ec
             - |
               {{- include "run.start" . | nindent 14 }}
-            - start
-          env:
-            {{- range $name, $key := dict "GG_RUN_COORDINATOR" "coordinator" "GG_RUN_TLS" "tls" }}
-            - name: {{ $name }}
-              valueFrom: {configMapKeyRef: {name: {{ include "run.clusterConfigMap" $ }}, key: {{ $key }}}}
-            {{- end }}
-            {{- range $name, $path := dict
-                  "GG_RUN_NAME" "metadata.labels['batch.kubernetes.io/job-name']"
-                  "GG_RUN_UID" "metadata.labels['batch.kubernetes.io/controller-uid']"
-                  "GG_RUN_POD" "metadata.name" "GG_RUN_POD_IP" "status.podIP" "GG_RUN_NODE" "spec.nodeName" }}
-            - name: {{ $name }}
-              valueFrom: {fieldRef: {fieldPath: {{ quote $path }}}}
-            {{- end }}
-            - name: GG_RUN_CPUS
-              valueFrom: {resourceFieldRef: {resource: {{ dig "limits" "cpu" "" $resources | empty | ternary "requests" "limits" }}.cpu}}
-            {{- /* Libraries keep caches in HOME, and torch asks for the name of a user whom the image may not know. */}}
-            {{- $env := dict "HOME" "/tmp" "USER" "gossipgrad" "GOSSIPGRAD_LOCAL_RANK" "0" }}
-            {{- with $jobFile }}{{ $_ := set $env "GG_RUN_JOB_FILE" . }}{{ end }}
-            {{- range $name, $value := .Values.env }}{{ $_ := set $env $name $value }}{{ end }}
-            {{- /* The worker masks the values of GOSSIPGRAD_MASK_* in a script's output. */}}
-            {{- range $name, $value := .Values.env }}
-            {{- if and $masksSecrets (kindIs "map" $value) }}
-            {{- if dig "valueFrom" "secretKeyRef" "" $value }}{{ $_ := set $env (print "GOSSIPGRAD_MASK_" $name) $value }}{{ end }}
-            {{- end }}
-            {{- end }}
-            {{- range $name, $value := $env }}
-            - name: {{ quote $name }}
-              {{- if kindIs "map" $value }}
-              {{- toYaml $value | nindent 14 }}
-              {{- else }}
-              value: {{ include "run.literal" $value }}
-              {{- end }}
-            {{- end }}
-          {{- with .Values.envFrom }}
-          envFrom:
-            {{- toYaml . | nindent 12 }}
-            {{- range $index, $source := . }}
-            {{- with and $masksSecrets $source.secretRef }}
-            - prefix: {{ printf "GOSSIPGRAD_MASK_%d_%s" $index (default "" $source.prefix) | quote }}
-              secretRef: {{ toJson . }}
-            {{- end }}
-            {{- end }}
+          {{- include "run.container" (list . (list "worker")) | nindent 10 }}
           {{- end }}
           ports:
             - {name: transport, containerPort: 7080}
@@ -153,21 +110,8 @@ spec:
             httpGet: {path: /livez, port: http}
             timeoutSeconds: 5
             failureThreshold: 6
-          terminationMessagePolicy: FallbackToLogsOnError
-          securityContext:
-            {{- include "run.securityContext" . | nindent 12 }}
-          volumeMounts:
-            {{- range $path, $name := $scratch }}
-            - {name: gossipgrad-{{ $name }}, mountPath: {{ $path }}}
-            {{- end }}
-            {{- range compact (list "submit" "worker" (and .Values.files "files")) }}
-            - {name: gossipgrad-{{ . }}, mountPath: /etc/gossipgrad/{{ . }}, readOnly: true}
-            {{- end }}
-            {{- with .Values.volumeMounts }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
       volumes:
-        {{- range $scratch }}
+        {{- range include "run.scratch" . | fromJson }}
         - name: gossipgrad-{{ . }}
           emptyDir: {{ eq . "shm" | ternary (printf "{medium: Memory, sizeLimit: %q}" $.Values.shmSize) "{}" }}
         {{- end }}
