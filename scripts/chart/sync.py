@@ -17,10 +17,12 @@ RUN_HEADER = """\
 # scripts/sync-chart renders this file from helm/gossipgrad-run.
 """
 MADE = "# Made by scripts/sync-chart of what the chart renders; change that instead.\n"
+# Kustomize cannot make certificates, so the base mounts Secrets that its user or cert-manager creates.
+BASE = ["--set=tls.enabled=true", *(f"--set=tls.secrets.{role}=gossipgrad-{role}-tls" for role in ("coordinator", "worker", "submit"))]
 # Objects of a component of deploy/kustomize are those that its values add to the base. Without the dashboards: kubectl makes a
 # ConfigMap of the files themselves.
 COMPONENTS = {
-    "tls": ["--set=tls.enabled=true,tls.certManager.enabled=true"],
+    "tls": ["--set=tls.certManager.enabled=true"],
     "monitoring": ["--set=monitoring.scrape.enabled=true,monitoring.prometheusRule.enabled=true"],
 }
 
@@ -33,7 +35,7 @@ def readme(values):
 
 def render(tools, flags):
     """The chart's objects by kind and name, without what belongs to a release of Helm."""
-    text = subprocess.run([sorted((tools / "bin").glob("helm*"))[-1], "template", "gossipgrad", CHART, "--skip-tests", *flags],
+    text = subprocess.run([sorted((tools / "bin").glob("helm*"))[-1], "template", "gossipgrad", CHART, "--skip-tests", *BASE, *flags],
                           check=True, text=True, stdout=subprocess.PIPE).stdout
     objects = {}
     for item in filter(None, yaml.safe_load_all(text)):

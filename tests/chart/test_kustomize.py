@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """deploy/kustomize gives what the chart gives."""
+import re
 import subprocess
 import sys
 
 import pytest
 import yaml
 
-from chart import KUBERNETES, ROOT, TOOLS, problems, profile_file
+from chart import KUBERNETES, ROOT, TOOLS, daemon, pod_templates, problems, profile_file
 
 sys.path.insert(0, str(ROOT / "scripts/chart"))
 from sync import COMPONENTS, render as render_as_base  # noqa: E402
@@ -16,6 +17,7 @@ VALUES = {
     "base": [],
     "overlays/gpu": ["--set=worker.gpu.enabled=true"],
     "overlays/rdma": [f"--values={profile_file('rdma-shared')}"],
+    "overlays/insecure": ["--set=tls.enabled=false"],
     "overlays/tls": COMPONENTS["tls"],
     "overlays/monitoring": COMPONENTS["monitoring"],
 }
@@ -45,6 +47,16 @@ def test_the_same_as_the_chart(folder, monkeypatch):
     assert in_order(build(f"deploy/kustomize/{folder}")) == in_order(render_as_base(TOOLS, VALUES[folder]))
 
 
+def test_the_base_has_tls_with_the_secrets_that_its_readme_creates():
+    objects = list(build(ROOT / "deploy/kustomize/base").values())
+    for component in "coordinator", "worker":
+        assert "--tls=/etc/gossipgrad/tls" in daemon(objects, component)["args"]
+    used = {volume["secret"]["secretName"] for _, pod in pod_templates(objects) for volume in pod["spec"]["volumes"] if "secret" in volume}
+    used |= {item["data"]["submitSecret"] for item in objects if item["kind"] == "ConfigMap"}
+    roles, name = re.search(r"for role in (.*?); do.*? generic -n training (\S+)", (ROOT / "deploy/kustomize/README.md").read_text(), re.S).groups()
+    assert used <= {name.replace("$role", role) for role in roles.split()}
+
+
 def test_all_components_together(tmp_path, monkeypatch):
     """What somebody writes who wants them all; kustomize takes relative paths only."""
     monkeypatch.chdir(ROOT)
@@ -52,7 +64,8 @@ def test_all_components_together(tmp_path, monkeypatch):
     own.mkdir()
     up = "../" * len(own.parts[1:])
     there = f"{up}{str(ROOT).lstrip('/')}/deploy/kustomize"
-    components = [f"{there}/components/{path.name}" for path in sorted((ROOT / "deploy/kustomize/components").iterdir())]
+    components = [f"{there}/components/{path.name}" for path in sorted((ROOT / "deploy/kustomize/components").iterdir())
+                  if path.name != "insecure"]
     (own / "kustomization.yaml").write_text(yaml.safe_dump({
         "apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization", "namespace": "training",
         "resources": [f"{there}/base"], "components": components, "replicas": [{"name": "gossipgrad-worker", "count": 8}]}))

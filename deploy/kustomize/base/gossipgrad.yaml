@@ -54,7 +54,9 @@ metadata:
     app.kubernetes.io/version: 0.6.0
 data:
   coordinator: gossipgrad-coordinator:7070
-  tls: 'false'
+  tls: 'true'
+  submitSecret: gossipgrad-submit-tls
+  workerSecret: gossipgrad-worker-tls
 ---
 apiVersion: v1
 kind: Service
@@ -177,7 +179,7 @@ spec:
         - --store=/var/lib/gossipgrad/store.db
         - --log-format=json
         - --log-level=info
-        - --insecure-network
+        - --tls=/etc/gossipgrad/tls
         ports:
         - name: grpc
           containerPort: 7070
@@ -220,9 +222,16 @@ spec:
           mountPath: /tmp
         - name: store
           mountPath: /var/lib/gossipgrad
+        - name: tls
+          mountPath: /etc/gossipgrad/tls
+          readOnly: true
       volumes:
       - name: tmp
         emptyDir: {}
+      - name: tls
+        secret:
+          secretName: gossipgrad-coordinator-tls
+          defaultMode: 288
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: Retain
     whenScaled: Retain
@@ -302,7 +311,7 @@ spec:
         - --grace-seconds=25
         - --log-format=json
         - --log-level=info
-        - --insecure-network
+        - --tls=/etc/gossipgrad/tls
         env:
         - name: GOSSIPGRAD_EPHEMERAL
           value: '1'
@@ -361,9 +370,16 @@ spec:
           mountPath: /tmp
         - name: work
           mountPath: /var/lib/gossipgrad
+        - name: tls
+          mountPath: /etc/gossipgrad/tls
+          readOnly: true
       volumes:
       - name: tmp
         emptyDir: {}
       - name: work
         emptyDir:
           sizeLimit: 10Gi
+      - name: tls
+        secret:
+          secretName: gossipgrad-worker-tls
+          defaultMode: 288

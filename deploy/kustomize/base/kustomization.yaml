@@ -1,4 +1,4 @@
-# A coordinator and two workers, as the chart makes them without any values.
+# A coordinator and two workers, with TLS. ../README.md creates the Secrets that they mount.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [gossipgrad.yaml]

@@ -1,4 +1,4 @@
-# Secured connections; needs cert-manager.
+# cert-manager makes the certificates.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [../../base]

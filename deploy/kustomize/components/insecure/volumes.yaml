@@ -8,10 +8,9 @@ spec:
       containers:
         - name: coordinator
           volumeMounts:
-            - {name: tls, mountPath: /etc/gossipgrad/tls, readOnly: true}
+            - {mountPath: /etc/gossipgrad/tls, $patch: delete}
       volumes:
-        - name: tls
-          secret: {secretName: gossipgrad-coordinator-tls, defaultMode: 288}  # 0440
+        - {name: tls, $patch: delete}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -23,7 +22,6 @@ spec:
       containers:
         - name: worker
           volumeMounts:
-            - {name: tls, mountPath: /etc/gossipgrad/tls, readOnly: true}
+            - {mountPath: /etc/gossipgrad/tls, $patch: delete}
       volumes:
-        - name: tls
-          secret: {secretName: gossipgrad-worker-tls, defaultMode: 288}
+        - {name: tls, $patch: delete}
