@@ -80,7 +80,10 @@ absl::StatusOr<Certificate> ParseCertificate(absl::string_view pem) {
     return absl::InvalidArgumentError("holds a certificate without a common name, or with several");
   }
   out.name = names.front();
-  for (const std::string& organisation : SubjectValues(x509.get(), NID_organizationName)) {
+  std::vector<std::string> organisations = SubjectValues(x509.get(), NID_organizationName);
+  // Helm can set only the common name. SignCertificate() refuses such a name, for its colon.
+  if (organisations.empty()) organisations = names;
+  for (const std::string& organisation : organisations) {
     absl::string_view role = organisation;
     if (!absl::ConsumePrefix(&role, kRolePrefix)) continue;
     // What another release calls a role gives no right here.
