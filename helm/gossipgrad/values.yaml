@@ -58,8 +58,9 @@ log:
 
 # Mutual TLS: connections are encrypted and both ends present a certificate (see docs/security.md).
 tls:
-  # -- Secure all connections; needs certManager or secrets
-  enabled: false
+  # -- Secure all connections; null = yes, unless the release already runs without TLS. The chart makes the certificates, unless `certManager` or `secrets` is set; `helm template` needs one of these, or false
+  # @schema {type: [boolean, "null"], examples: [true, false]}
+  enabled: null
   certManager:
     # -- Let cert-manager issue the certificates
     enabled: false

@@ -20,6 +20,7 @@ TOOLS = pathlib.Path(os.environ["GG_CHART_TOOLS"])
 BIN = pathlib.Path(os.environ.get("GG_BIN_DIR", ROOT / "build/release/bin"))
 HELMS = sorted(path.name for path in (TOOLS / "bin").glob("helm*"))
 PROFILES = sorted(path.name.removesuffix("-values.yaml") for path in (CHART / "ci").glob("*-values.yaml"))
+WITHOUT_TLS = f"--values={ROOT}/tests/chart/without-tls.yaml"
 KUBERNETES = ["1.29.0", "1.33.0", "1.37.0"]  # the oldest that Chart.yaml allows, one between, the newest that there is a schema of
 CRDS = yaml.safe_load((pathlib.Path(__file__).parent / "crds.yaml").read_text())
 
@@ -42,9 +43,9 @@ def security_level(profile):
 
 @functools.cache
 def text_of(profile=None, version=HELMS[-1], kubernetes=KUBERNETES[-1], flags=()):
-    """What `helm template` prints for the release "train"."""
+    """What `helm template` prints for the release "train", which has TLS only if the profile or a flag asks for it."""
     values = [f"--values={profile_file(profile)}"] if profile else []
-    done = helm("template", "train", CHART, "--namespace=research", f"--kube-version={kubernetes}", *values, *flags, version=version, check=False)
+    done = helm("template", "train", CHART, "--namespace=research", f"--kube-version={kubernetes}", WITHOUT_TLS, *values, *flags, version=version, check=False)
     assert done.returncode == 0, f"profile {profile}: {done.stderr}"
     return done.stdout
 

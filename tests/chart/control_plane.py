@@ -4,6 +4,7 @@
 This kubelet starts the programs of each Pod as processes. A Pod's address 10.9.K.N, which Kubernetes sees, is 127.9.K.N on this machine;
 no two kubelets that run at one time have the same K.
 """
+import base64
 import contextlib
 import http.client
 import json
@@ -122,6 +123,13 @@ class ControlPlane:
     def list(self, path):
         return self.call("GET", path)["items"]
 
+    def fetch_secret(self, namespace, name, directory):
+        """Writes each of the Secret's keys as a file into the directory, and returns that."""
+        directory.mkdir(parents=True, exist_ok=True)
+        for file, text in self.call("GET", f"/api/v1/namespaces/{namespace}/secrets/{name}")["data"].items():
+            (directory / file).write_bytes(base64.b64decode(text))
+        return directory
+
 
 class RunningPod:
     """The processes of one Pod."""
@@ -146,6 +154,8 @@ class RunningPod:
                 path = f"/api/v1/namespaces/{self.namespace}/configmaps/{volume['configMap']['name']}"
                 for name, text in self.plane.call("GET", path)["data"].items():
                     (place / name).write_text(text)
+            if "secret" in volume:
+                self.plane.fetch_secret(self.namespace, volume["secret"]["secretName"], place)
             places[mount["mountPath"]] = str(place)
         return places
 

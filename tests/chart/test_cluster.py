@@ -37,9 +37,23 @@ class Release:
     def pods(self):
         return {pod["metadata"]["name"]: pod for pod in self.plane.list("/api/v1/namespaces/research/pods")}
 
-    def ggctl(self, *arguments):
+    def secrets(self):
+        found = self.plane.list(f"/api/v1/namespaces/research/secrets?labelSelector=app.kubernetes.io/instance={RELEASE}")
+        return {secret["metadata"]["name"].split("-")[-2]: secret["data"] for secret in found}
+
+    def fetch(self, who):
+        return self.plane.fetch_secret("research", f"{RELEASE}-gossipgrad-{who}-tls", self.plane.folder / who)
+
+    def call(self, *arguments):
+        """Runs ggctl without a certificate, unless the arguments name one."""
         address = here(self.pods()[f"{RELEASE}-gossipgrad-coordinator-0"]["status"]["podIP"])
-        return subprocess.run([BIN / "ggctl", f"--server={address}:7070", *arguments], check=True, text=True, capture_output=True, timeout=PATIENCE).stdout
+        return subprocess.run([BIN / "ggctl", f"--server={address}:7070", *arguments], check=False, text=True, capture_output=True, timeout=PATIENCE,
+                              cwd=self.plane.folder, env={"HOME": str(self.plane.folder)})
+
+    def ggctl(self, *arguments):
+        done = self.call(f"--tls={self.fetch('client')}", *arguments)
+        assert done.returncode == 0, done.stderr
+        return done.stdout
 
     def workers(self):
         return len(json.loads(self.ggctl("get", "workers", "-o", "json"))["items"])
@@ -63,13 +77,31 @@ def test_a_release_is_installed_upgraded_while_it_trains_and_removed(version, tm
         release.ggctl("submit", "-f", str(tmp_path / "job.yaml"))
         plane.wait_for(release.trains, "a job that trains")
 
+        # Only the CA's certificates get in, each with its role.
+        subprocess.run([BIN / "ggctl", "certs", "issue", release.fetch("ca"), "--role=observe", "--name=ada"], check=True, capture_output=True)
+        assert release.call("--tls=ca/ada", "get", "job/long").returncode == 0
+        assert "gossipgrad:worker (worker)" in release.call(f"--tls={release.fetch('worker')}", "cancel", "long").stderr
+        assert "role admin" in release.call(f"--tls={release.fetch('submit')}", "admin", "snapshot", "--out=snapshot.db").stderr
+        stranger = release.call("--request-timeout=1s", "get", "job/long")
+        assert stranger.returncode != 0 and "the server closed the connection" in stranger.stderr
+        secrets = release.secrets()
+
         # Another log level starts the coordinator anew: its store is on a volume.
         release.apply("upgrade", **keeps, **{"worker.replicas": 3, "log.level": "debug"})
         plane.wait_for(lambda: release.workers() == 3, "the third worker")
         plane.wait_for(release.trains, "the job to go on")
+        assert release.secrets() == secrets
 
         release.helm("uninstall", "--wait")
         plane.wait_for(lambda: not release.pods(), "the end of all Pods")
+
+        # The Secrets outlive the release. A missing certificate is issued again, and a new CA replaces them all.
+        for command, deleted, replaced in ("install", "submit", {"submit"}), ("upgrade", "ca", set(secrets)):
+            plane.call("DELETE", f"/api/v1/namespaces/research/secrets/{RELEASE}-gossipgrad-{deleted}-tls")
+            release.helm(command, CHART, "--set=worker.replicas=0")
+            before, secrets = secrets, release.secrets()
+            assert {who for who in before if secrets[who] != before[who]} == replaced
+            assert len({files["ca.crt"] for files in secrets.values()}) == 1
 
 
 def resource(name):

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from chart import BIN, CHART, HELMS, PROFILES, ROOT, commands_of, helm, profile_file, render
+from chart import BIN, CHART, HELMS, PROFILES, ROOT, WITHOUT_TLS, commands_of, helm, profile_file, render
 
 USAGE = 2  # exit code of ggctl: the command line is wrong
 
@@ -14,7 +14,7 @@ USAGE = 2  # exit code of ggctl: the command line is wrong
 def notes(profile, *flags):
     if "helm4" not in HELMS:
         pytest.skip("Helm 3 asks a cluster before it shows them, and Helm 4 is not installed")
-    done = helm("install", "train", CHART, "--namespace=research", "--dry-run=client", f"--values={profile_file(profile)}", *flags, version="helm4")
+    done = helm("install", "train", CHART, "--namespace=research", "--dry-run=client", WITHOUT_TLS, f"--values={profile_file(profile)}", *flags, version="helm4")
     return done.stdout.split("\nNOTES:\n")[1]
 
 
@@ -76,10 +76,11 @@ def test_commands_of_the_documents_are_understood(document, monkeypatch):
     tried = 0
     for command in commands_of(document):
         if command[:2] in (["helm", "install"], ["helm", "upgrade"]):
-            release, chart, *flags = command[2:]
+            release, chart, *flags = (word for word in command[2:] if word != "--install")
             known = [flag.replace("$REGISTRY", "example.com").replace("=train.py", "=examples/pytorch/spirals.py")
                      for flag in flags if flag not in ("--create-namespace", "--reuse-values")]
-            done = helm("template", release, chart, *known, check=False)
+            offline = [WITHOUT_TLS] if ROOT / chart == CHART else []
+            done = helm("template", release, chart, *offline, *known, check=False)
             assert done.returncode == 0, done.stderr
             tried += 1
         elif command[0] == "ggctl" and command[1] != "certs":

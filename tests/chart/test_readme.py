@@ -36,4 +36,5 @@ def test_the_helm_commands_of_the_readme_print_what_it_shows(tmp_path):
 
     print(printed)
     assert [line for line in shown.splitlines() if line not in printed.splitlines()] == []
+    assert all("--tls=/etc/gossipgrad/tls" in pod["spec"]["containers"][0]["args"] for pod in pods)
     assert {pod["spec"]["containers"][0]["image"].split("/")[0] for pod in pods} == {REGISTRY}

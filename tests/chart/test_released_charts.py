@@ -11,7 +11,7 @@ import tarfile
 import jsonschema
 import pytest
 import yaml
-from chart import BIN, CHART, HELMS, ROOT, RUN_CHART, TOOLS, helm, objects_of, profile_file
+from chart import BIN, CHART, HELMS, ROOT, RUN_CHART, TOOLS, WITHOUT_TLS, helm, objects_of, profile_file
 from control_plane import ControlPlane, cluster, here
 from processes import PATIENCE
 from test_cluster import JOB, resource
@@ -82,7 +82,7 @@ def test_a_value_that_a_release_lacks_gets_todays_default(released, release, pro
     """--reuse-values replaces the chart's defaults by those of the installed release, as this test does."""
     reused = shutil.copytree(CHART, tmp_path / "gossipgrad")
     shutil.copy(released[release] / "gossipgrad/values.yaml", reused)
-    flags = [f"--values={profile_file(profile)}", "--set=coordinator.persistence.size=1Gi", *flags]
+    flags = [WITHOUT_TLS, f"--values={profile_file(profile)}", "--set=coordinator.persistence.size=1Gi", *flags]
     done = helm("template", "a", reused, *flags, check=False)
     assert done.returncode == 0, done.stderr
     assert objects_of(done.stdout) == objects_of(helm("template", "a", CHART, *flags).stdout)
@@ -174,6 +174,10 @@ def test_a_pool_of_each_release_is_upgraded_while_it_trains(released, tmp_path):
         before = space.get("/apis/apps/v1", path)["spec"]
         assert "claim of 1Gi" in space.helm("upgrade", name, CHART, values=values)
         assert space.get("/apis/apps/v1", path)["spec"] == before
+        if release == RELEASES[0]:  # The guide's way to enlarge the claim must not turn TLS on.
+            plane.call("DELETE", f"/apis/apps/v1/namespaces/{space.name}/{path}?propagationPolicy=Orphan")
+            plane.wait_for(lambda: not space.get("/apis/apps/v1", path), "the StatefulSet's deletion")
+            assert "not secured" in space.helm("upgrade", name, CHART, values=values)
 
     with cluster(tmp_path, volumes=len(RELEASES)) as plane:
         side_by_side(upgrade, list(zip(RELEASES, itertools.cycle(HELMS))))

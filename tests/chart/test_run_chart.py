@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 import yaml
-from chart import BIN, HELMS, KUBERNETES, ROOT, RUN_CHART, flags_of, helm, objects_of, problems, render
+from chart import BIN, HELMS, KUBERNETES, ROOT, RUN_CHART, WITHOUT_TLS, flags_of, helm, objects_of, problems, render
 from kubeflow_trainer_api.models import TrainerV1alpha1TrainJob
 
 LENET = (ROOT / "examples/fashion-lenet.yaml").read_text()
@@ -206,7 +206,7 @@ def test_kubeflows_sdk_knows_every_field_of_the_trainjob():
 
 def test_the_keda_example_names_the_pool_and_a_metric_that_exists():
     spec = yaml.safe_load((ROOT / "examples/kubernetes/keda.yaml").read_text())["spec"]
-    pool = objects_of(helm("template", "gossip", ROOT / "helm/gossipgrad").stdout)
+    pool = objects_of(helm("template", "gossip", ROOT / "helm/gossipgrad", WITHOUT_TLS).stdout)
     assert spec["scaleTargetRef"] in [{"kind": item["kind"], "name": item["metadata"]["name"]} for item in pool]
     metric = re.search(r"gossipgrad_\w+", spec["triggers"][0]["metadata"]["query"])[0]
     assert f"`{metric}`" in subprocess.check_output([BIN / "gg-worker", "--print-metrics-markdown"], text=True)

@@ -17,7 +17,7 @@ SOURCES = [{"configMapRef": {"name": "settings"}}, {"secretRef": HUB, "prefix": 
     ("chart", "values"),
     [
         (RUN_CHART, {"image": "train", "command": "python", "env": ENV, "envFrom": SOURCES}),
-        (CHART, {"worker": {"extraEnv": ENV, "extraEnvFrom": SOURCES}}),
+        (CHART, {"worker": {"extraEnv": ENV, "extraEnvFrom": SOURCES}, "tls": {"enabled": False}}),
     ],
 )
 def test_only_secrets_get_a_marked_copy(chart, values, version):

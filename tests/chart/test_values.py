@@ -8,7 +8,7 @@ import pytest
 import yaml
 from hypothesis import HealthCheck, Phase, event, given, settings, strategies as st
 
-from chart import CHART, HELMS, PROFILES, daemon, helm, name_of, objects_of, pod_templates, problems, profile_file, render, text_of
+from chart import CHART, HELMS, PROFILES, WITHOUT_TLS, daemon, helm, name_of, objects_of, pod_templates, problems, profile_file, render, text_of
 
 SCHEMA = json.loads((CHART / "values.schema.json").read_text())
 VALUES = yaml.safe_load((CHART / "values.yaml").read_text())
@@ -66,7 +66,7 @@ LEAVES = dict(leaves())
 
 
 def render_with(values, *flags, version=HELMS[-1]):
-    return helm("template", "train", CHART, "--namespace=research", "--values=-", *flags, version=version, check=False, input=json.dumps(values))
+    return helm("template", "train", CHART, WITHOUT_TLS, "--namespace=research", "--values=-", *flags, version=version, check=False, input=json.dumps(values))
 
 
 @st.composite
@@ -121,7 +121,7 @@ def test_every_value_does_something(path):
     for profile in [*first, "cpu", "all", *PROFILES]:
         for value in values_to_try(path):
             # Behind the profile: what is given last counts.
-            done = helm("template", "train", CHART, "--namespace=research", f"--values={profile_file(profile)}", "--kube-version=1.37.0", "--values=-",
+            done = helm("template", "train", CHART, WITHOUT_TLS, "--namespace=research", f"--values={profile_file(profile)}", "--kube-version=1.37.0", "--values=-",
                         check=False, input=json.dumps(nested(path, value)))
             if done.returncode != 0:
                 assert "invalid combination of values" in done.stderr, done.stderr
@@ -150,12 +150,13 @@ def test_every_value_that_a_template_reads_exists():
     ("worker.data.urls={data.example.com}", "urls.0"),
     ("worker.gpu.enabled=maybe", "boolean"),
     ("tls.enabled=true", "set tls.certManager.enabled, or tls.secrets.coordinator and tls.secrets.worker"),
+    ("tls.enabled=true,tls.secrets.worker=w", "need both tls.secrets.coordinator and tls.secrets.worker"),
     ("worker.rdma.mode=shared", "worker.rdma.mode shared needs worker.rdma.resourceName"),
     ("worker.rdma.mode=sriov", "needs worker.rdma.networks"),
     ("worker.graceSeconds=60", "worker.terminationGracePeriodSeconds must be more than worker.graceSeconds"),
     ("worker.ports.http=7080", "worker.ports must differ"),
     ("worker.gpu.enabled=true,worker.gpu.count=0", "needs a GPU from worker.resourceClaims"),
-    ("tls.enabled=true,coordinator.backup.existingClaim=backups", "coordinator.backup needs tls.secrets.client"),
+    ("tls.enabled=true,tls.secrets.worker=w,tls.secrets.coordinator=c,coordinator.backup.existingClaim=backups", "coordinator.backup needs tls.secrets.client"),
     ("monitoring.prometheusRule.enabled=true,monitoring.prometheusRule.limits.GossipGradJobFailed=2", "no alert with a threshold is named GossipGradJobFailed"),
     ("monitoring.prometheusRule.enabled=true,monitoring.prometheusRule.disabled.JobFailed=true", "no alert is named JobFailed"),
     ("monitoring.scrape.enabled=true,monitoring.scrape.scrapeTimeout=1m", "scrapeTimeout must not be longer than"),
@@ -167,9 +168,19 @@ def test_every_value_that_a_template_reads_exists():
     ("worker.ports=null", "missing property 'ports'|ports is required"),
 ])
 def test_a_mistake_is_named(version, flag, said):
-    done = helm("template", CHART, f"--set={flag}", version=version, check=False)
+    done = helm("template", CHART, WITHOUT_TLS, f"--set={flag}", version=version, check=False)
     assert done.returncode != 0
     assert re.search(said, done.stderr), done.stderr
+
+
+@pytest.mark.parametrize("version", HELMS)
+def test_without_a_cluster_the_user_must_name_certificates_or_opt_out(version):
+    refusal = helm("template", CHART, version=version, check=False)
+    assert refusal.returncode != 0 and "tls.enabled=false" in refusal.stderr
+    for values in "tls.certManager.enabled=true", "tls.secrets.coordinator=c,tls.secrets.worker=w":
+        objects = objects_of(helm("template", CHART, f"--set={values}", version=version).stdout)
+        assert "--tls=/etc/gossipgrad/tls" in daemon(objects, "coordinator")["args"]
+        assert "Secret" not in [item["kind"] for item in objects]
 
 
 @pytest.mark.parametrize("version", HELMS)
@@ -228,19 +239,19 @@ def test_values_are_not_taken_for_what_they_look_like():
 
 
 def test_releases_with_long_names_share_no_object():
-    one, other = ({name_of(item) for item in objects_of(helm("template", "a" * 52 + end, CHART).stdout)} for end in "12")
+    one, other = ({name_of(item) for item in objects_of(helm("template", "a" * 52 + end, CHART, WITHOUT_TLS).stdout)} for end in "12")
     assert not one & other
     assert max(len(name.split("/")[1]) for name in one) <= 63
 
 
 @pytest.mark.parametrize("release", ["1st", "run.1"])
 def test_a_release_whose_name_no_service_may_have_is_refused(release):
-    assert "or set fullnameOverride" in helm("template", release, CHART, check=False).stderr
-    helm("template", release, CHART, "--set=fullnameOverride=first")
+    assert "or set fullnameOverride" in helm("template", release, CHART, WITHOUT_TLS, check=False).stderr
+    helm("template", release, CHART, WITHOUT_TLS, "--set=fullnameOverride=first")
 
 
 def test_all_mistakes_are_named_at_once():
-    done = helm("template", CHART, "--set=tls.enabled=true,worker.controller=job,worker.persistence.enabled=true,worker.podDisruptionBudget.maxUnavailable=10%",
+    done = helm("template", CHART, WITHOUT_TLS, "--set=tls.enabled=true,worker.controller=job,worker.persistence.enabled=true,worker.podDisruptionBudget.maxUnavailable=10%",
                 check=False)
     assert done.stderr.count("\n  - ") == 3, done.stderr
 

@@ -7,7 +7,7 @@ import re
 import subprocess
 
 import pytest
-from chart import BIN, CHART, RUN_CHART, TOOLS, profile_file
+from chart import BIN, CHART, RUN_CHART, TOOLS, WITHOUT_TLS, profile_file
 from processes import PATIENCE
 from user import REGISTRY
 
@@ -67,6 +67,7 @@ class Release:
         self.helm(
             "install",
             CHART,
+            WITHOUT_TLS,
             *(f"--values={profile_file(name)}" for name in profiles),
             "--values=-",
             f"--set=image.registry={REGISTRY}",

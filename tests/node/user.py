@@ -64,10 +64,10 @@ class User:
     @contextlib.contextmanager
     def with_coordinator(self) -> Iterator[None]:
         """Installs the guide's coordinator, with TLS and NetworkPolicies, and connects ggctl to it."""
-        self.run(guide("ggctl certs init"))
+        self.run("kubectl create namespace training")
         self.run("kubectl label namespace training pod-security.kubernetes.io/enforce=restricted")
-        self.run(guide("runs-values.yaml"))
-        connect = guide("--secret gossip-gossipgrad-admin-tls")
+        self.run(guide("helm upgrade --install"))
+        connect = guide("client-tls &\n")
         forward = subprocess.Popen(
             ["bash", "-ec", connect + "\nwait"],
             cwd=self.home,

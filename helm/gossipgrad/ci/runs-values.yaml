@@ -1,5 +1,5 @@
-# A coordinator for runs (the chart gossipgrad-run), with room for their models and no pool.
-# docs/kubernetes.md creates the Secrets; tls.certManager.enabled=true replaces them.
+# A coordinator for runs (the chart gossipgrad-run), with your own certificates and no pool.
+# docs/kubernetes.md#your-own-certificates creates the Secrets.
 # Pod Security: restricted
 coordinator:
   persistence: {size: 100Gi}

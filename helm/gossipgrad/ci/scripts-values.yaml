@@ -1,4 +1,4 @@
-# Workers that run PyTorch scripts from your image. Combine with a tls profile, and with gpu or job if you like.
+# Workers that run PyTorch scripts from your image. Combine with gpu or job if you like.
 # Pod Security: restricted
 worker:
   image: registry.example.com/team/train:1

@@ -96,12 +96,3 @@ only the registry or only the repository rely, and which --reuse-values keeps. *
 {{- $own := include (printf "gossipgrad.%s.name" (last .)) (first .) }}
 {{- $account.name | default (ternary $own "default" $account.create) }}
 {{- end }}
-
-{{/* Takes (list ROOT WHO); WHO is coordinator, worker, submit or client. Empty: there is none. */}}
-{{- define "gossipgrad.tlsSecret" -}}
-{{- $root := first . }}
-{{- if $root.Values.tls.enabled }}
-{{- $made := printf "%s-%s-tls" (include "gossipgrad.fullname" $root) (last .) }}
-{{- ternary $made (get $root.Values.tls.secrets (last .) | default "") $root.Values.tls.certManager.enabled }}
-{{- end }}
-{{- end }}

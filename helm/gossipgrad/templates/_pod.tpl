@@ -8,6 +8,7 @@ gossipgrad.COMPONENT.{image,args,env,annotations,resources,security,volumes,moun
 {{- $root := first . }}
 {{- $component := index . 1 }}
 {{- $values := index $root.Values $component }}
+{{- $tls := include "gossipgrad.tls" $root | empty | not }}
 {{- $part := printf "gossipgrad.%s.%%s" $component -}}
 metadata:
   labels:
@@ -50,7 +51,7 @@ spec:
         {{- include (printf $part "args") $root | nindent 8 }}
         - --log-format={{ $root.Values.log.format }}
         - --log-level={{ $root.Values.log.level }}
-        - {{ ternary "--tls=/etc/gossipgrad/tls" "--insecure-network" $root.Values.tls.enabled }}
+        - {{ ternary "--tls=/etc/gossipgrad/tls" "--insecure-network" $tls }}
         {{- with $values.extraArgs }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -96,7 +97,7 @@ spec:
       volumeMounts:
         - {name: tmp, mountPath: /tmp}
         {{- include (printf $part "mounts") $root | nindent 8 }}
-        {{- if $root.Values.tls.enabled }}
+        {{- if $tls }}
         - {name: tls, mountPath: /etc/gossipgrad/tls, readOnly: true}
         {{- end }}
         {{- with $values.extraVolumeMounts }}
@@ -111,7 +112,7 @@ spec:
     {{- with include (printf $part "volumes") $root | trim }}
     {{- . | nindent 4 }}
     {{- end }}
-    {{- if $root.Values.tls.enabled }}
+    {{- if $tls }}
     - name: tls
       secret:
         secretName: {{ include "gossipgrad.tlsSecret" (list $root $component) | quote }}

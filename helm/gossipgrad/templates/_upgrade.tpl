@@ -64,13 +64,19 @@ another version of the chart has made keeps them until it is deleted. For any ot
 {{- toJson $kept }}
 {{- end }}
 
-{{/* Prints the coordinator's StatefulSet as JSON. It is empty at an installation, and if Helm sees no cluster. */}}
+{{/*
+Prints the `containers` and `claims` of the coordinator that is being upgraded, as JSON. Both are missing at an
+installation, and if Helm sees no cluster. The root context keeps the answer, since each lookup is a request.
+*/}}
 {{- define "gossipgrad.coordinator.existing" -}}
-{{- $existing := dict }}
-{{- if .Release.IsUpgrade }}
-{{- $existing = lookup "apps/v1" "StatefulSet" .Release.Namespace (include "gossipgrad.coordinator.name" .) }}
+{{- if and .Release.IsUpgrade (not (hasKey . "existingCoordinator")) }}
+{{- $name := include "gossipgrad.coordinator.name" . }}
+{{- $spec := (lookup "apps/v1" "StatefulSet" .Release.Namespace $name).spec | default dict }}
+{{- /* Whoever enlarges the claim deletes the StatefulSet, and leaves its Pod. */}}
+{{- $pod := or $spec.template (lookup "v1" "Pod" .Release.Namespace (print $name "-0")) }}
+{{- $_ := set . "existingCoordinator" (dict "containers" (dig "spec" "containers" list $pod) "claims" $spec.volumeClaimTemplates) }}
 {{- end }}
-{{- toJson $existing }}
+{{- default dict .existingCoordinator | toJson }}
 {{- end }}
 
 {{/*
@@ -79,7 +85,7 @@ StatefulSet. The default is what gg-coordinator --files-gib allows.
 */}}
 {{- define "gossipgrad.coordinator.claimSize" -}}
 {{- $size := "100Gi" }}
-{{- range include "gossipgrad.coordinator.existing" . | fromJson | dig "spec" "volumeClaimTemplates" list }}
+{{- range (include "gossipgrad.coordinator.existing" . | fromJson).claims }}
 {{- $size = .spec.resources.requests.storage }}
 {{- end }}
 {{- .Values.coordinator.persistence.size | default $size }}

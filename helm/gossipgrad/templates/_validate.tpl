@@ -5,15 +5,20 @@ What a schema cannot say in a sentence: values that do not fit together. All mis
 {{- $worker := .Values.worker }}
 {{- $rdma := $worker.rdma }}
 {{- $tls := .Values.tls }}
+{{- $source := include "gossipgrad.tlsSource" . }}
 {{- $scrape := .Values.monitoring.scrape }}
 {{- $wrong := list }}
 {{- if not (include "gossipgrad.fullname" . | regexMatch "^[a-z][-a-z0-9]*$") }}
 {{- $wrong = append $wrong (printf "Service names must begin with a letter and contain no dots: rename release %s, or set fullnameOverride" .Release.Name) }}
 {{- end }}
-{{- if and $tls.enabled (not $tls.certManager.enabled) (not (and $tls.secrets.coordinator $tls.secrets.worker)) }}
-{{- $wrong = append $wrong "tls.enabled needs certificates: set tls.certManager.enabled, or tls.secrets.coordinator and tls.secrets.worker" }}
+{{- /* A cluster answers with a list even for a namespace that does not exist yet, and Helm's user may always list Secrets. */}}
+{{- if and (eq $source "chart") (not (lookup "v1" "Secret" .Release.Namespace "")) }}
+{{- $wrong = append $wrong "without a cluster (helm template, Argo CD, --dry-run=client), each rendering would replace the certificates: set tls.certManager.enabled, or tls.secrets.coordinator and tls.secrets.worker; or admit everybody with tls.enabled=false" }}
 {{- end }}
-{{- if and $tls.enabled $tls.certManager.enabled (not (include "gossipgrad.longer" (list $tls.certManager.duration $tls.certManager.renewBefore))) }}
+{{- if and (eq $source "user") (not (and $tls.secrets.coordinator $tls.secrets.worker)) }}
+{{- $wrong = append $wrong "your own certificates need both tls.secrets.coordinator and tls.secrets.worker" }}
+{{- end }}
+{{- if and (eq $source "cert-manager") (not (include "gossipgrad.longer" (list $tls.certManager.duration $tls.certManager.renewBefore))) }}
 {{- $wrong = append $wrong "tls.certManager.duration must be longer than tls.certManager.renewBefore" }}
 {{- end }}
 {{- if and $scrape.enabled (include "gossipgrad.longer" (list $scrape.scrapeTimeout $scrape.interval)) }}
@@ -38,7 +43,7 @@ What a schema cannot say in a sentence: values that do not fit together. All mis
 {{- if and $worker.gpu.enabled (not (int $worker.gpu.count)) (not (and $worker.resourceClaims (default dict $worker.resources).claims)) }}
 {{- $wrong = append $wrong "worker.gpu.count 0 needs a GPU from worker.resourceClaims and worker.resources.claims" }}
 {{- end }}
-{{- if and .Values.coordinator.backup.existingClaim $tls.enabled (not (include "gossipgrad.tlsSecret" (list . "client"))) }}
+{{- if and .Values.coordinator.backup.existingClaim $source (not (include "gossipgrad.tlsSecret" (list . "client"))) }}
 {{- $wrong = append $wrong "coordinator.backup needs tls.secrets.client, a certificate with the role admin" }}
 {{- end }}
 {{- if le (int $worker.terminationGracePeriodSeconds) (int $worker.graceSeconds) }}

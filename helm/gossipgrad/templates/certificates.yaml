@@ -1,5 +1,5 @@
 {{- $manager := .Values.tls.certManager }}
-{{- if and .Values.tls.enabled $manager.enabled }}
+{{- if eq (include "gossipgrad.tlsSource" .) "cert-manager" }}
 {{- $full := include "gossipgrad.fullname" . }}
 {{- $issuer := $manager.issuerRef }}
 {{- if not $issuer.name }}
@@ -32,7 +32,7 @@ spec:
   ca:
     secretName: {{ $full }}-ca
 {{- end }}
-{{- range $who, $role := dict "coordinator" "coordinator" "worker" "worker" "submit" "submit" "client" "admin" }}
+{{- range $who, $role := include "gossipgrad.tlsRoles" . | fromYaml }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate

@@ -6,7 +6,7 @@ metadata:
   {{- include "gossipgrad.metadata" (list . "run" (printf "%s-%s-runs" .Release.Name (lower .Chart.Name | replace "gossipgrad" "gg")) (dict) (dict)) | nindent 2 }}
 data:
   coordinator: {{ include "gossipgrad.coordinator.name" . }}:{{ .Values.coordinator.ports.grpc }}
-  tls: {{ quote .Values.tls.enabled }}
+  tls: {{ include "gossipgrad.tls" . | default "false" | quote }}
   {{- range $role := list "submit" "worker" }}
   {{- with include "gossipgrad.tlsSecret" (list $ $role) }}
   {{ $role }}Secret: {{ quote . }}

@@ -1,4 +1,4 @@
-{{- if or (not .Values.tls.enabled) (include "gossipgrad.tlsSecret" (list . "client")) }}
+{{- if or (not (include "gossipgrad.tls" .)) (include "gossipgrad.tlsSecret" (list . "client")) }}
 apiVersion: v1
 kind: Pod
 metadata:

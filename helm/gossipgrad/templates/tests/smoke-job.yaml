@@ -1,6 +1,6 @@
 {{- /* Workers of the other controllers end after their job: it should be the user's. */}}
 {{- $served := and (eq .Values.worker.controller "statefulset") (ne (toString .Values.worker.replicas) "0") }}
-{{- $certificate := or (not .Values.tls.enabled) (include "gossipgrad.tlsSecret" (list . "client")) }}
+{{- $certificate := or (not (include "gossipgrad.tls" .)) (include "gossipgrad.tlsSecret" (list . "client")) }}
 {{- if and .Values.tests.smokeJob $served $certificate }}
 apiVersion: v1
 kind: ConfigMap
