@@ -304,9 +304,9 @@ worker:
   persistence:
     # -- Give each worker a persistent volume (statefulset only) instead of an emptyDir
     enabled: false
-    # -- Size of the volume or emptyDir
-    # @schema {$ref: quantity}
-    size: 10Gi
+    # -- Size of the volume or emptyDir, which holds checkpoints. Empty = no limit for an emptyDir; for a volume 100Gi, or the size that the release already has
+    # @schema {$ref: optionalQuantity}
+    size: ""
     # -- Storage class; empty = cluster default, "-" = none
     # @schema {pattern: '^(-|[a-z0-9]([-a-z0-9.]*[a-z0-9])?)?$'}
     storageClass: ""

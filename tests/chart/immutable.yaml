@@ -42,7 +42,7 @@ all:
         - ReadWriteOnce
         resources:
           requests:
-            storage: 10Gi
+            storage: 100Gi
         storageClassName: fast
 cpu:
   Service/train-gossipgrad-coordinator:

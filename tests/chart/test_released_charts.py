@@ -82,7 +82,8 @@ def test_a_value_that_a_release_lacks_gets_todays_default(released, release, pro
     """--reuse-values replaces the chart's defaults by those of the installed release, as this test does."""
     reused = shutil.copytree(CHART, tmp_path / "gossipgrad")
     shutil.copy(released[release] / "gossipgrad/values.yaml", reused)
-    flags = [WITHOUT_TLS, f"--values={profile_file(profile)}", "--set=coordinator.persistence.size=1Gi", *flags]
+    flags = [WITHOUT_TLS, f"--values={profile_file(profile)}", *flags]
+    flags += ["--set=coordinator.persistence.size=1Gi,worker.persistence.size=10Gi"]
     done = helm("template", "a", reused, *flags, check=False)
     assert done.returncode == 0, done.stderr
     assert objects_of(done.stdout) == objects_of(helm("template", "a", CHART, *flags).stdout)
@@ -169,16 +170,6 @@ def test_a_pool_of_each_release_is_upgraded_while_it_trains(released, tmp_path):
         tags = {pod["spec"]["containers"][0]["image"].split(":")[1] for pod in space.get("/api/v1", "pods")["items"]}
         assert tags == {yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]}
 
-        # Without --reuse-values, today's defaults apply. They must not change the release.
-        path = f"statefulsets/{name}-gossipgrad-coordinator"
-        before = space.get("/apis/apps/v1", path)["spec"]
-        assert "claim of 1Gi" in space.helm("upgrade", name, CHART, values=values)
-        assert space.get("/apis/apps/v1", path)["spec"] == before
-        if release == RELEASES[0]:  # The guide's way to enlarge the claim must not turn TLS on.
-            plane.call("DELETE", f"/apis/apps/v1/namespaces/{space.name}/{path}?propagationPolicy=Orphan")
-            plane.wait_for(lambda: not space.get("/apis/apps/v1", path), "the StatefulSet's deletion")
-            assert "not secured" in space.helm("upgrade", name, CHART, values=values)
-
     with cluster(tmp_path, volumes=len(RELEASES)) as plane:
         side_by_side(upgrade, list(zip(RELEASES, itertools.cycle(HELMS))))
 
@@ -234,9 +225,29 @@ def upgrade_batch_workers(plane, charts, version, controller):
     assert "immutable" in space.helm("upgrade", "train", CHART, "--reuse-values", "--set=log.level=debug", fails=True)
 
 
+def upgrade_to_todays_defaults(plane, charts, version):
+    """Without --reuse-values, today's defaults apply. A release keeps the size of its claims, and stays without TLS."""
+    space = Namespace(plane, f"defaults-{charts.parent.name}", version)
+    values = {"worker": {"persistence": {"enabled": True}}}
+    space.helm("install", "train", charts / "gossipgrad", values=values)
+    notes = space.helm("upgrade", "train", CHART, values=values)
+    assert "claim of 1Gi" in notes and "not secured" in notes
+
+    # The guide's way to enlarge the claim must not turn TLS on.
+    space.await_pods("app.kubernetes.io/component=coordinator", 1)
+    path = "statefulsets/train-gossipgrad-coordinator"
+    plane.call("DELETE", f"/apis/apps/v1/namespaces/{space.name}/{path}?propagationPolicy=Orphan")
+    plane.wait_for(lambda: not space.get("/apis/apps/v1", path), "the StatefulSet's deletion")
+    notes = space.helm("upgrade", "train", CHART, values=values)
+    assert "claim of 1Gi" not in notes and "not secured" in notes
+
+    assert "not secured" not in space.helm("upgrade", "train", CHART, "--reuse-values", "--set=tls.enabled=true")
+    assert space.get("/api/v1", "secrets/train-gossipgrad-ca-tls")
+
+
 @needs_control_plane
-def test_a_job_or_jobset_of_an_earlier_chart_keeps_its_pods(released, tmp_path):
-    """The Job controller makes the Pods, but no node starts them."""
+def test_a_release_of_an_earlier_chart_keeps_its_jobs_pods_and_its_settings(released, tmp_path):
+    """The controllers make the Pods, but no node starts them."""
     runs = [charts for charts in released.values() if (charts / "gossipgrad-run").exists()]
     assert runs
     with ControlPlane(tmp_path) as plane:
@@ -245,4 +256,5 @@ def test_a_job_or_jobset_of_an_earlier_chart_keeps_its_pods(released, tmp_path):
         cases = [(upgrade_a_run, charts, version) for charts in runs for version in HELMS]
         cases += [(upgrade_batch_workers, released["0.1.0"], version, "job") for version in HELMS]
         cases += [(upgrade_batch_workers, released["0.1.0"], HELMS[-1], "jobset")]
+        cases += [(upgrade_to_todays_defaults, released["0.6.0"], version) for version in HELMS]
         side_by_side(lambda function, *case: function(plane, *case), cases)

@@ -377,8 +377,7 @@ spec:
       - name: tmp
         emptyDir: {}
       - name: work
-        emptyDir:
-          sizeLimit: 10Gi
+        emptyDir: {}
       - name: tls
         secret:
           secretName: gossipgrad-worker-tls

@@ -150,14 +150,15 @@ capabilities: {drop: [ALL]}
 {{- end }}
 {{- end }}
 
-{{/* Takes the values of a `persistence`: the spec of a claim. */}}
+{{/* Takes (list ROOT COMPONENT), and prints the spec of its claim. */}}
 {{- define "gossipgrad.claimSpec" -}}
+{{- $persistence := (index (first .).Values (last .)).persistence -}}
 accessModes:
-  {{- toYaml .accessModes | nindent 2 }}
-{{- with .storageClass }}
+  {{- toYaml $persistence.accessModes | nindent 2 }}
+{{- with $persistence.storageClass }}
 storageClassName: {{ ternary "" . (eq . "-") | quote }}
 {{- end }}
 resources:
   requests:
-    storage: {{ .size | quote }}
+    storage: {{ include "gossipgrad.claimSize" . | quote }}
 {{- end }}

@@ -5,7 +5,7 @@
 {{- $enabled := .Values.tls.enabled }}
 {{- if kindIs "invalid" $enabled }}
 {{- $enabled = true }}
-{{- range (include "gossipgrad.coordinator.existing" . | fromJson).containers }}
+{{- range (include "gossipgrad.existing" (list . "coordinator") | fromJson).containers }}
 {{- if and (eq .name "coordinator") (has "--insecure-network" .args) }}{{ $enabled = false }}{{ end }}
 {{- end }}
 {{- end }}

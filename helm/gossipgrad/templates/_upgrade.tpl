@@ -65,28 +65,31 @@ another version of the chart has made keeps them until it is deleted. For any ot
 {{- end }}
 
 {{/*
-Prints the `containers` and `claims` of the coordinator that is being upgraded, as JSON. Both are missing at an
-installation, and if Helm sees no cluster. The root context keeps the answer, since each lookup is a request.
+Takes (list ROOT COMPONENT), and prints the `containers` and `claims` of its StatefulSet that is being upgraded, as JSON.
+Both are empty at an installation, and if Helm sees no cluster. The root context keeps the answer, since each lookup is
+a request.
 */}}
-{{- define "gossipgrad.coordinator.existing" -}}
-{{- if and .Release.IsUpgrade (not (hasKey . "existingCoordinator")) }}
-{{- $name := include "gossipgrad.coordinator.name" . }}
-{{- $spec := (lookup "apps/v1" "StatefulSet" .Release.Namespace $name).spec | default dict }}
-{{- /* Whoever enlarges the claim deletes the StatefulSet, and leaves its Pod. */}}
-{{- $pod := or $spec.template (lookup "v1" "Pod" .Release.Namespace (print $name "-0")) }}
-{{- $_ := set . "existingCoordinator" (dict "containers" (dig "spec" "containers" list $pod) "claims" $spec.volumeClaimTemplates) }}
+{{- define "gossipgrad.existing" -}}
+{{- $root := first . }}
+{{- $key := print "existing-" (last .) }}
+{{- if and $root.Release.IsUpgrade (not (hasKey $root $key)) }}
+{{- $name := include (printf "gossipgrad.%s.name" (last .)) $root }}
+{{- $spec := (lookup "apps/v1" "StatefulSet" $root.Release.Namespace $name).spec | default dict }}
+{{- /* Whoever enlarges a claim deletes the StatefulSet, and leaves its Pod. */}}
+{{- $pod := or $spec.template (lookup "v1" "Pod" $root.Release.Namespace (print $name "-0")) }}
+{{- $_ := set $root $key (dict "containers" (dig "spec" "containers" list $pod) "claims" $spec.volumeClaimTemplates) }}
 {{- end }}
-{{- default dict .existingCoordinator | toJson }}
+{{- get $root $key | default dict | toJson }}
 {{- end }}
 
 {{/*
-Prints the size of the coordinator's claim. Kubernetes refuses a change to it, so the default applies only to a new
-StatefulSet. The default is what gg-coordinator --files-gib allows.
+Takes (list ROOT COMPONENT), and prints the size of its claim. Kubernetes refuses a change to it, so the default applies
+only to a new StatefulSet. The default is what gg-coordinator --files-gib allows.
 */}}
-{{- define "gossipgrad.coordinator.claimSize" -}}
+{{- define "gossipgrad.claimSize" -}}
 {{- $size := "100Gi" }}
-{{- range (include "gossipgrad.coordinator.existing" . | fromJson).claims }}
+{{- range (include "gossipgrad.existing" . | fromJson).claims }}
 {{- $size = .spec.resources.requests.storage }}
 {{- end }}
-{{- .Values.coordinator.persistence.size | default $size }}
+{{- (index (first .).Values (last .)).persistence.size | default $size }}
 {{- end }}

@@ -160,8 +160,7 @@ tolerations:
 {{- with .Values.worker }}
 {{- if not .persistence.enabled }}
 - name: work
-  emptyDir:
-    sizeLimit: {{ .persistence.size | quote }}
+  emptyDir: { {{- with .persistence.size }}sizeLimit: {{ quote . }}{{ end -}} }
 {{- end }}
 {{- if .allowScripts }}
 - name: gossipgrad-shm

@@ -24,6 +24,5 @@ spec:
           {{- toYaml . | nindent 10 }}
         {{- end }}
       spec:
-        {{- $size := dict "size" (include "gossipgrad.coordinator.claimSize" .) }}
-        {{- include "gossipgrad.claimSpec" (merge $size $coordinator.persistence) | nindent 8 }}
+        {{- include "gossipgrad.claimSpec" (list . "coordinator") | nindent 8 }}
   {{- end }}

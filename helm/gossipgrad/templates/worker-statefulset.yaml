@@ -27,6 +27,6 @@ spec:
           {{- toYaml . | nindent 10 }}
         {{- end }}
       spec:
-        {{- include "gossipgrad.claimSpec" $worker.persistence | nindent 8 }}
+        {{- include "gossipgrad.claimSpec" (list . "worker") | nindent 8 }}
   {{- end }}
 {{- end }}
