@@ -1,14 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """The chart on a real control plane (control_plane.py), from `helm install --wait` to `helm uninstall`, with the real daemons."""
 import json
+import os
 import subprocess
 
 import pytest
 import yaml
 
-from chart import BIN, CHART, CRDS, HELMS, PROFILES, TOOLS, helm, profile_file, render, security_level
+from chart import BIN, CHART, CRDS, HELMS, PROFILES, RUN_CHART, TOOLS, helm, objects_of, profile_file, render, security_level
 from control_plane import cluster, here
-from processes import PATIENCE
+from processes import PATIENCE, arguments
 
 pytestmark = pytest.mark.skipif(not (TOOLS / "bin/kube-apiserver").exists(), reason="no control plane of Kubernetes here: conda-forge has it, by micromamba")
 
@@ -44,10 +45,12 @@ class Release:
     def fetch(self, who):
         return self.plane.fetch_secret("research", f"{RELEASE}-gossipgrad-{who}-tls", self.plane.folder / who)
 
+    def address(self):
+        return here(self.pods()[f"{RELEASE}-gossipgrad-coordinator-0"]["status"]["podIP"]) + ":7070"
+
     def call(self, *arguments):
         """Runs ggctl without a certificate, unless the arguments name one."""
-        address = here(self.pods()[f"{RELEASE}-gossipgrad-coordinator-0"]["status"]["podIP"])
-        return subprocess.run([BIN / "ggctl", f"--server={address}:7070", *arguments], check=False, text=True, capture_output=True, timeout=PATIENCE,
+        return subprocess.run([BIN / "ggctl", f"--server={self.address()}", *arguments], check=False, text=True, capture_output=True, timeout=PATIENCE,
                               cwd=self.plane.folder, env={"HOME": str(self.plane.folder)})
 
     def ggctl(self, *arguments):
@@ -61,6 +64,25 @@ class Release:
     def trains(self):
         return self.ggctl("get", "job/long", "-o", "jsonpath={.status.state}").strip() == "Running"
 
+    def run(self, name, values):
+        """Runs the containers of a run's Pod one after the other, each with only the volumes that it mounts."""
+        text = helm("template", name, RUN_CHART, f"--set=cluster={RELEASE},image=train,workers=1", "--values=-", input=json.dumps(values)).stdout
+        pod = objects_of(text)[-1]["spec"]["template"]["spec"]
+        directory = self.plane.folder / name
+        for volume in pod["volumes"]:
+            (directory / volume["name"]).mkdir(parents=True)
+            if "secret" in volume:
+                self.plane.fetch_secret("research", volume["secret"]["secretName"], directory / volume["name"])
+        published = self.plane.call("GET", f"/api/v1/namespaces/research/configmaps/{RELEASE}-gg-runs")["data"]
+        for container in [*pod["initContainers"], *pod["containers"]]:
+            env = {item["name"]: item["value"] for item in container["env"] if "value" in item}
+            env |= {"PATH": f"{BIN}:{os.environ['PATH']}", "HOME": str(directory), "GG_RUN_COORDINATOR": self.address(), "GG_RUN_TLS": published["tls"],
+                    "GG_RUN_NAME": name, "GG_RUN_UID": name, "GG_RUN_POD": name, "GG_RUN_POD_IP": "127.0.0.1", "GG_RUN_NODE": "node", "GG_RUN_CPUS": "1"}
+            places = {mount["mountPath"]: str(directory / mount["name"]) for mount in container["volumeMounts"]}
+            places |= {"0.0.0.0:7080": "127.0.0.1:0", "0.0.0.0:7081": "127.0.0.1:0"}
+            command = arguments({"args": [*container["command"], *container.get("args", [])]}, places, {})
+            subprocess.run(list(command), env=env, cwd=directory, check=True, timeout=PATIENCE)
+
 
 @pytest.mark.parametrize("version", HELMS)
 def test_a_release_is_installed_upgraded_while_it_trains_and_removed(version, tmp_path):
@@ -72,6 +94,8 @@ def test_a_release_is_installed_upgraded_while_it_trains_and_removed(version, tm
         release.apply("install", **keeps, **{"worker.replicas": 2})
         plane.wait_for(lambda: release.workers() == 2, "two workers")
         release.helm("test")
+        release.run("short", {"job": {"model": {"name": "mlp", "hidden": [16]}, "data": JOB["spec"]["data"], "train": {"max_steps": 2}}})
+        release.ggctl("model", "pull", "short")
 
         (tmp_path / "job.yaml").write_text(yaml.safe_dump(JOB))
         release.ggctl("submit", "-f", str(tmp_path / "job.yaml"))
