@@ -12,6 +12,7 @@ job.finish()
 from __future__ import annotations
 
 import importlib.util
+import os
 from typing import TYPE_CHECKING, Any
 
 if importlib.util.find_spec("torch") is None:
@@ -22,6 +23,7 @@ import torch  # noqa: F401 (first, since with GOSSIPGRAD_DDP it imports parts of
 
 from . import _strategy_names
 from ._adapter import early
+from ._base import made
 from ._base.device import local_rank, select_device
 from ._base.errors import Error, JobError, LaunchError, ScriptWarning, StateError, UsageError, VersionError
 from ._data.loader import Loader
@@ -38,6 +40,8 @@ __all__ += ["JobError", "LaunchError", "ScriptWarning", "StateError", "UsageErro
 
 _strategy_names.register()
 early.watch()
+if not os.environ.get("GOSSIPGRAD_DDP"):  # An unchanged DDP program keeps its own state.
+    made.watch()
 
 
 def __getattr__(name: str) -> Any:

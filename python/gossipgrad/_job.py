@@ -248,7 +248,9 @@ class Job:
         return cast(_Value, self._session.gather(value, "agree")[0])
 
     def track(self, *objects: Stateful, pace: bool | None = None) -> None:
-        """Adds the state of schedulers, scalers and the like to checkpoints, and hands it to joining workers.
+        """Adds the state of objects to checkpoints, and hands it to joining workers.
+
+        The job finds schedulers, scalers and further modules, such as an EMA model, without this call.
 
         Args:
             *objects: Each has `state_dict()` and `load_state_dict()`, with a state that needs no pickle.

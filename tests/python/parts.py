@@ -16,7 +16,7 @@ LONG_PARTS = {
 # The modules that `scripts/test-directory python` runs: those that need no daemon, and two with real jobs.
 PACKAGE_MODULES = (
     *("bits", "codec", "gathers", "guesses", "loader", "loops", "no_wait", "onnx", "optim", "process", "quality"),
-    *("schedule", "self_test", "skipped_steps", "state", "training", "traits", "versions"),
+    *("schedule", "self_test", "skipped_steps", "state", "training", "traits", "untracked", "versions"),
     *("cluster", "frameworks"),
 )
 PARTS = ("python", "scripts", "gpu-scripts", *LONG_PARTS)

@@ -2,7 +2,6 @@
 """Samples, epochs, random numbers, schedulers and logged numbers."""
 
 import random
-import warnings
 
 import pytest
 import torch
@@ -170,14 +169,14 @@ def test_no_two_workers_share_random_numbers():
     assert draws(size=2) == draws(size=2)
 
 
-def rates(worker, make, track=True):
+def rates(worker, make):
     model = torch.nn.Linear(1, 1)
     optimizer = torch.optim.SGD(model.parameters(), 0.1)
     with worker:
         job = worker.join(model, optimizer)
         loader = job.loader(range(20))
         scheduler, seen = make(optimizer, len(loader)), []
-        job.track(*[scheduler] * track)
+        job.track(scheduler)
         for _ in loader:
             seen.append(optimizer.param_groups[0]["lr"])
             optimizer.step()
@@ -204,11 +203,3 @@ def test_schedules_stay_at_their_end_after_a_loss(make):
 
 def test_a_cosine_that_is_meant_to_climb_does():
     assert rates(Worker(), lambda o, _: lr_scheduler.CosineAnnealingLR(o, 5))[10] == pytest.approx(0.1)
-
-
-@pytest.mark.parametrize(("size", "track", "count"), [(2, False, 1), (2, True, 0), (1, False, 0)])
-def test_an_untracked_scheduler_gets_one_warning(size, track, count):
-    with warnings.catch_warnings(record=True) as caught:
-        warnings.simplefilter("always")
-        rates(Worker(size=size), lambda o, _: lr_scheduler.StepLR(o, 3), track)
-    assert sum("job.track" in str(warning.message) for warning in caught) == count

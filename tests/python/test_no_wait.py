@@ -6,7 +6,7 @@ import torch
 from fake_worker import NoWaitWorker
 from torch.optim import lr_scheduler
 
-pytestmark = pytest.mark.filterwarnings("error:.*(planned|not tracked)")
+pytestmark = pytest.mark.filterwarnings("error:.*planned")
 
 EVEN = list(range(20))
 SLOW = [0, 1, 2, 3, 7, 10, 14, 19]

@@ -12,7 +12,8 @@ from typing import Any
 import torch
 
 from .._base import safetensors
-from .._base.errors import StateError, UsageError, require_flag
+from .._base.errors import UsageError, require_flag
+from .._base.safetensors import is_storable
 from .._replica.model import Overrides
 from .._session.connection import connect, runs_alone
 from .._state.resume_state import Part
@@ -69,6 +70,11 @@ class Member:
         session.adopt(model, optimizers, self._overrides)
         session.script.tracked += filter(None, tracked)
         session.script.paces = {id(scheduler): self._pace for scheduler in schedulers}
+        self.cover(*schedulers)
+
+    def cover(self, *objects: object) -> None:
+        """Says that the adapter stores their state, so that the job does not track them as well."""
+        world.session.script.covered += objects
 
     def track(self, *parts: Part) -> None:
         """Their names need not differ."""
@@ -97,14 +103,6 @@ class Member:
 
     def warn(self, message: str) -> None:
         world.session.worker.warn(message)
-
-
-def is_storable(value: Any) -> bool:
-    try:
-        safetensors.pack(value, "", {})
-    except StateError:
-        return False
-    return True
 
 
 def refuse(settings: dict[str, object]) -> None:

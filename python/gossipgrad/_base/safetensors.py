@@ -133,6 +133,15 @@ def pack(value: Any, path: str, tensors: Tensors) -> Any:
     )
 
 
+def is_storable(value: Any) -> bool:
+    """Returns whether pack() takes it."""
+    try:
+        pack(value, "", {})
+    except StateError:
+        return False
+    return True
+
+
 def _pack_tensor(tensor: torch.Tensor, path: str, tensors: Tensors) -> Any:
     if tensor.is_sparse:
         tensor = tensor.coalesce()

@@ -16,10 +16,10 @@ from .load_in_place import load_in_place
 
 def innermost(optimizer: Optimizer) -> list[Optimizer]:
     """Those that take the steps for a wrapper such as Lookahead or ZeRO; else the optimizer itself."""
-    return [each for each in _with_inner(optimizer) if len(_with_inner(each)) == 1]
+    return [each for each in with_inner(optimizer) if len(with_inner(each)) == 1]
 
 
-def _with_inner(optimizer: Optimizer) -> list[Optimizer]:
+def with_inner(optimizer: Optimizer) -> list[Optimizer]:
     found = [optimizer]
     for each in found:
         for field in vars(each).values():
@@ -35,7 +35,7 @@ class LaterOptimizers:
 
     def __init__(self, known: Sequence[Optimizer], names: Mapping[int, str]) -> None:
         """`names` are those of the model's parameters, by id."""
-        self._seen = weakref.WeakSet(inner for each in known for inner in _with_inner(each))
+        self._seen = weakref.WeakSet(inner for each in known for inner in with_inner(each))
         self._names, self._found = names, weakref.WeakValueDictionary[str, Optimizer]()
         self._renewed: set[str] = set()  # the script starts these afresh from time to time
         self._made: set[str] = set()
@@ -50,8 +50,8 @@ class LaterOptimizers:
         self.stop = register_optimizer_step_pre_hook(before_step).remove
 
     def _adopt(self, optimizer: Optimizer) -> bool:
-        wraps_known = any(inner in self._seen for inner in _with_inner(optimizer))
-        self._seen.update(_with_inner(optimizer))
+        wraps_known = any(inner in self._seen for inner in with_inner(optimizer))
+        self._seen.update(with_inner(optimizer))
         names = [self._names.get(id(weight), "") for group in optimizer.param_groups for weight in group["params"]]
         if wraps_known or not all(names):
             return False

@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import copy
 import functools
-import gc
 from collections import Counter
 from collections.abc import Callable, Sequence
 from types import ModuleType
@@ -15,6 +14,7 @@ import torch
 from torch.optim import Optimizer
 from torch.optim.lr_scheduler import CosineAnnealingLR, LambdaLR, LRScheduler, OneCycleLR, ReduceLROnPlateau
 
+from .._base import made
 from .._base.errors import warn
 from .later import innermost
 from .pacing import OwnSchedule, Paced, nested
@@ -39,10 +39,6 @@ def schedulers_in(item: object, depth: int = 3) -> list[Any]:
 def drives(scheduler: object, optimizer: Optimizer) -> bool:
     """Also through a framework's wrapper of the optimizer."""
     return getattr(getattr(scheduler, "optimizer", None), "param_groups", None) is optimizer.param_groups
-
-
-def _is_scheduler(kind: type) -> bool:
-    return kind.__module__ != "builtins" and any("Schedule" in base.__name__ for base in kind.__mro__)
 
 
 def _fields(item: object) -> dict[str, Any]:
@@ -75,7 +71,6 @@ class Schedulers:
         self.ends_epoch = False  # the present step does, and a framework tells its script so
         inner = (found for item in objects for found in schedulers_in(item))
         tracked = list({id(item): item for item in (*objects, *inner)}.values())
-        self._untracked = [o for o in optimizers if not any(drives(t, o) for t in tracked)]
         self._steps_seen, self._held, self._disturbed = 0, False, False
         unpaced = [found for item in objects if paces.get(id(item)) is False for found in schedulers_in(item)]
         self._unpaced = {id(part) for item in unpaced for part in (item, *nested(item))}
@@ -209,25 +204,12 @@ class Schedulers:
         own = set(map(id, optimizer.param_groups))
         return [(group, saved) for group, saved in zip(self._groups(), self._saved or ()) if id(group) in own]
 
-    def warn_if_untracked(self) -> None:
-        marked = [each for each in self._untracked if any("initial_lr" in group for group in each.param_groups)]
-        if not marked:
-            return
-        # A script may keep that key for a schedule of its own, which has no object and no state.
-        self._untracked = [each for each in self._untracked if each not in marked]
-        named = (item for item in gc.get_objects() if _is_scheduler(type(item)))
-        if any(drives(item, optimizer) for item in named for optimizer in marked):
-            warn(
-                "the optimizer has a scheduler that is not tracked, so a worker that joins or resumes would start "
-                "the schedule again, and a slow worker would fall behind in it. Call job.track(scheduler) before "
-                "the loop"
-            )
-
     @functools.cached_property
     def _to_hold(self) -> list[Any]:
-        """An optimizer does not know its schedulers, and this finds the nested and untracked ones too."""
-        found = [item for item in gc.get_objects() if issubclass(type(item), _HELD) and id(item) not in self._unpaced]
-        return [item for item in found if getattr(item, "optimizer", None) in self._optimizers]
+        """Also the nested ones, and those that the script has made inside its loop."""
+        paced = [part for watched in self._watched for part in (watched.schedule, *nested(watched.schedule))]
+        known = {id(item): item for item in (*paced, *made.alive(LRScheduler)) if id(item) not in self._unpaced}
+        return [item for item in known.values() if isinstance(item, _HELD) and item.optimizer in self._optimizers]
 
     def _hold(self) -> None:
         """Call before each step beyond the planned number. OneCycleLR would raise, and a cosine would climb again."""

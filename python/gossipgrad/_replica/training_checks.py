@@ -3,12 +3,12 @@
 
 from __future__ import annotations
 
-import gc
 from collections.abc import Iterable
 from typing import Any
 
 import torch
 
+from .._base import made
 from .._base.dtensor import local
 from .._base.errors import Warn
 from .._protocol.messages import Hello
@@ -104,7 +104,7 @@ class Checks:
 
     def _look_around(self) -> None:
         if self._gradients:  # a scaler cannot be reached from the model
-            self._scalers = [item for item in gc.get_objects() if issubclass(type(item), torch.amp.GradScaler)]
+            self._scalers = made.alive(torch.amp.GradScaler)
         self._wrapped = bool(self._model.wrappers) and torch.distributed.get_world_size() > self._model.group.size
         if self._wrapped:
             self._warn(

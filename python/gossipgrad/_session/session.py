@@ -125,7 +125,7 @@ class Session:
         self._seeds.differ = len(set(seeds)) == worker.size and worker.group.size == 1
         self._check_gpus(model, [gpu for gpu in gpus if gpu])
         self.clock.open(plan, steps, per_epoch)
-        self.state = state = State(model, script, self.clock, worker.hello, worker.warn)
+        self.state = state = State(model, script, self.clock, worker.hello, worker.warn, worker.is_absent)
         worker.calls, worker.before_request = Calls(state, worker.rank), model.reshard
         seed, start = seeds[0], starts[0]
         state.order_seed = seed if script.order_seed is None else script.order_seed
@@ -311,8 +311,6 @@ class Session:
         """Call just before the script gets a batch of the present step."""
         if first:
             self._end_spare()
-            if self.worker.size > 1:
-                self.state.schedulers.warn_if_untracked()
             self.state.schedulers.begin_step(self.clock.position, self.clock.disturbed, self.clock.local_step)
             self._enter(Phase.IN_STEP)
             self.state.edits.forget()

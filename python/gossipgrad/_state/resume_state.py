@@ -5,7 +5,7 @@ import json
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any, Protocol
+from typing import Any, Optional, Protocol
 
 import torch
 
@@ -18,6 +18,7 @@ from .._replica.replica import require_shapes
 from .optimizer_state import add_groups, load_own_state, of_other_processes, of_this_process, own_state
 
 KEY = "gossipgrad.extra.1"  # in the file's metadata; the number is the format's version
+FOUND = "untracked "  # begins the name of a part that the job has found by itself
 _LARGE_BYTES = 1 << 16
 _Read = Callable[[str, bool], torch.Tensor]
 
@@ -50,6 +51,7 @@ class Part:
     state_dict: Callable[[], Any]
     load_state_dict: Callable[[Any], Any]
     owner: object = None  # where to look for schedulers
+    before_load: Optional[Callable[[Any], None]] = None  # gets the state of a file, with tensors that have no values
 
 
 class Extras:
@@ -119,6 +121,9 @@ class Extras:
         if not check:
             for optimizer, groups in zip(self._model.optimizers, added):
                 add_groups(optimizer, groups)
+            for part in self._parts:
+                if part.before_load and part.name in saved.get("parts", {}):
+                    part.before_load(safetensors.unpack(saved["parts"][part.name], lambda name, _: file.shapes[name]))
             read = self._reader(file, self._owners(states))
             rest, buffers, modules, *states = safetensors.unpack(parts, read)
             self._take_own(saved, states, lambda name, _: file.read(name), check=False)

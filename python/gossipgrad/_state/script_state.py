@@ -24,6 +24,7 @@ from .._replica.model import Model, Optimizers, Overrides, plain
 from .._replica.replica import Replica
 from .._replica.training_checks import FIRST_STEPS, Checks
 from .clock import Clock
+from .found_objects import FoundObjects
 from .resume_state import KEY, Extras, Part, Stateful
 from .tracked_objects import Tracked
 
@@ -40,6 +41,7 @@ class Script:
     overrides: Overrides
     tracked: list[Stateful] = field(default_factory=list)
     stored: list[Part] = field(default_factory=list)  # read only for a checkpoint or a joining worker
+    covered: list[object] = field(default_factory=list)  # objects whose state an adapter stores in another form
     paces: Paces = field(default_factory=dict)
     unshared: set[str] = field(default_factory=set)  # names of tensors that differed between the first workers
     order_seed: int | None = None  # if it has one for its data alone
@@ -58,7 +60,8 @@ class State:
     checks: Checks
     tracked: Tracked
 
-    def __init__(self, model: Model, script: Script, clock: Clock, hello: Hello, warn: Warn) -> None:
+    def __init__(self, model: Model, script: Script, clock: Clock, hello: Hello, warn: Warn, is_absent: bool) -> None:
+        """`is_absent`: the script was started alone, so nothing is stored."""
         self._model, self._script, self._clock, self._hello, self._warn = model, script, clock, hello, warn
         # Where the replicas stay equal, running statistics are rank 0's, as under DDP.
         mixes_statistics = not hello.get("identical_replicas")
@@ -68,8 +71,13 @@ class State:
         self.unmixed = Unmixed(model, mixes_statistics, script.unshared)
         self.later = later = LaterOptimizers(model.optimizers, model.names)
         stored = [*script.stored, Part("later optimizers", later.state_dict, later.load_state_dict)]
+        self._found = FoundObjects(warn)
+        given = list(script.tracked)
+        if not is_absent:
+            self._found.find(model, given, script.covered)
+        script.tracked += self._found.parts
         self.extras = Extras(model, script.tracked, stored, self.unmixed, is_first=hello["rank"] == 0)
-        self.schedulers = Schedulers(model.optimizers, script.tracked, script.paces, clock.planned)
+        self.schedulers = Schedulers(model.optimizers, [*given, *self._found.schedules], script.paces, clock.planned)
         self.epoch = self.order_seed = 0
         self.readers = 1  # the lanes of a stream
         self.begun = self.inherited = self.final = self.has_peers = False
@@ -147,7 +155,7 @@ class State:
         if what == "unmixed":
             return safetensors.dumps({**shared, "frozen": self.unmixed.changed_frozen()})
         modules = {name: module.get_extra_state() for name, module in self._model.with_extra_state().items()}
-        final = {**self.tracked.state(), **shared, "modules": modules}
+        final = {**self.tracked.state(is_final=True), **shared, "modules": modules}
         return safetensors.dumps({**final, "constants": self.unmixed.constants()})
 
     def measure(self, what: str) -> int:
@@ -253,6 +261,8 @@ class State:
         ratio, periods = own_per_epoch / (clock.per_epoch or 1) or 1.0, loop.get("periods", ())
         self.schedulers.resume(loop["planned"], loop["taken"], ratio, periods, self._script.asked_length)
         self.replica.copies.note_loaded(loop.get("companions", []))
+        if self.inherited:
+            self._found.note_inherited()
         self.tracked.note_loaded()
         if loop["plan"] == clock.plan:  # a resumed job may have been given more epochs
             clock.progress = loop["progress"]

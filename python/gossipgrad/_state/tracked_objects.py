@@ -6,7 +6,6 @@ from __future__ import annotations
 import json
 import math
 import time
-from collections.abc import Sequence
 from typing import Any
 
 import torch
@@ -21,7 +20,7 @@ from .._replica.broadcast import tensors_of
 from .._replica.buffers_and_frozen import Unmixed
 from .._replica.model import Model
 from .._replica.training_checks import Checks
-from .resume_state import Part, Stateful
+from .resume_state import FOUND, Kept, Part, Stateful
 
 # Between the ends of epochs, rank 0 sends its objects as often as these allow.
 _MIN_INTERVAL_SECONDS = 10.0
@@ -33,7 +32,7 @@ _LARGE_VALUES = 1 << 16  # a smaller object always travels whole
 class Tracked:
     def __init__(
         self,
-        objects: Sequence[Stateful],
+        objects: list[Stateful],
         model: Model,
         unmixed: Unmixed,
         checks: Checks,
@@ -73,8 +72,10 @@ class Tracked:
     def receive_updated(self, keys: bytearray) -> None:
         self._omitted = json.loads(keys)
 
-    def state(self) -> dict[str, Any]:
-        states = {self._key(index): _packed(item.state_dict()) for index, item in enumerate(self._objects)}
+    def state(self, is_final: bool = False) -> dict[str, Any]:
+        """The final state lacks what the script has not tracked itself: that may differ on purpose."""
+        objects = {self._key(index): item for index, item in enumerate(self._objects)}
+        states = {key: _packed(item.state_dict()) for key, item in objects.items() if not (is_final and _is_found(key))}
         rates = list(map(learning_rates, self._optimizers))
         return {"states": states, "rates": rates, "frozen": self._unmixed.changed_frozen()}
 
@@ -104,6 +105,11 @@ class Tracked:
         post, self._post = self._post, None
         if post is None:
             return
+        own = set(map(self._key, range(len(self._objects))))
+        for key in [key for key in post["states"] if _is_found(key) and key not in own]:  # for rank 0's successor
+            kept = Kept(key)
+            self._objects.append(Part(key, kept.state_dict, kept.load_state_dict))
+            self._loaded.append(self._digest(kept))
         for index in range(len(self._objects)):
             if self._key(index) not in post.get("omitted", ()) and self._follows(index):
                 self._load(index, post)
@@ -179,6 +185,10 @@ class Tracked:
                     "any one. Update it from numbers that went through job.agree() or job.gather(), and evaluate "
                     "between rounds or inside job.averaged(), since the workers' models differ too"
                 )
+
+
+def _is_found(key: int | str) -> bool:
+    return isinstance(key, str) and key.startswith(FOUND)
 
 
 def _is_large(item: Stateful) -> bool:

@@ -46,6 +46,7 @@ class TrainerState:
         member.track(Part("loggers", self._versions, self._load_versions))
         if self._hooked():
             member.store("on_save_checkpoint", self._run_save_hooks, self._run_load_hooks)
+        member.cover(*(each._average_model for each in averages_of(trainer)))
         member.on_succession(self._continue_logs)
         # The job exchanges what is trainable at its start, and this callback unfreezes more later.
         if any(isinstance(each, pl.callbacks.BaseFinetuning) for each in trainer.callbacks):
