@@ -33,6 +33,7 @@ def gather(rounds):
         gathers = Gathers(lambda blob: meet(blob, True))
         gathers.end_round(rounds[rank])
         values = gathers.between_rounds(rank, first_only=False)
+        assert gathers.came_late == (rounds[rank] < max(rounds))
         settled = gathers.settled()
         while meet(settled, False):
             pass

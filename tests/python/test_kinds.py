@@ -33,6 +33,12 @@ def test_all_start_from_rank_0_with_the_scripts_seed(run):
         assert kept[0][generator] == kept[1][generator]
 
 
+def test_a_stream_that_shards_itself_is_read_as_under_ddp_or_refused(run, tmp_path):
+    assert run("sharding_stream", "endless") == [[0, 2, 4, 6], [1, 3, 5, 7]]
+    command = [sys.executable, ROOT / "tests/python/scripts/kinds.py", tmp_path, "sharding_stream", "sized"]
+    assert "shards or shuffles itself" in local_run(2, command, code=8)[1]
+
+
 def test_first_weights_that_arrive_in_part_are_named(run):
     run("first_weights_break", warnings=["did not all reach"])
 

@@ -217,27 +217,58 @@ def test_a_wrong_count_is_named(count, word):
 
 
 @pytest.mark.parametrize(
-    ("open_shard", "workers", "named"),
+    "open_shard",
     [
-        (lambda *_: torch.randperm(40), 2, True),
-        (lambda *_: torch.randperm(40), 1, False),
-        (lambda _, seed: random.Random(seed).sample(range(40), 40), 2, False),
-        (lambda *_: torch.arange(40) + torch.rand(40).round() / 2, 2, False),  # augmented
+        lambda *_: torch.randperm(40),
+        lambda _, seed: random.Random(seed).sample(range(40), 40),
+        lambda *_: torch.arange(40) + random.Random().random() / 2,  # augmented
     ],
 )
-def test_a_shared_shard_that_changes_its_order_is_named(open_shard, workers, named, recwarn):
-    read_by(workers - 1, workers, Shards(["only"], open_shard, 40))
-    assert any("another order" in str(warning.message) for warning in recwarn) == named
+def test_the_readers_of_a_shard_share_one_order(open_shard):
+    first, second = (read_by(rank, 2, Shards(["only"], open_shard, 40))[0] for rank in range(2))
+    assert sorted(int(sample) for (sample,) in first + second) == list(range(40))
 
 
-class Numbers(IterableDataset):
-    def __len__(self):
-        return 6
+def test_a_shared_shard_that_changes_its_order_is_refused():
+    stream = Shards(["only"], lambda *_: random.Random().sample(range(40), 40), 40)
+    assert sorted(read_by(0, 1, stream)[0]) == [[index] for index in range(40)]
+    with pytest.raises(Error, match="another order"):
+        read_by(1, 2, stream)
+
+
+class Endless(IterableDataset):
+    def __init__(self, samples):
+        self.samples = samples
 
     def __iter__(self):
-        return iter(range(6))
+        return iter(self.samples())
 
 
-def test_any_other_stream_is_split_and_says_so():
-    with pytest.warns(match="not accounted for"):
-        assert read_by(1, 2, Numbers()) == [[[1], [3], [5]]] * 2
+class Numbers(Endless):
+    def __len__(self):
+        return 12
+
+
+@pytest.mark.filterwarnings("error::gossipgrad.ScriptWarning")
+@pytest.mark.parametrize("processes", [0, 1])
+def test_a_stream_that_shuffles_itself_has_one_order_on_all_workers(processes):
+    stream = Numbers(lambda: random.sample(range(12), 12))
+    first, second = (
+        read_by(rank, 2, stream, num_workers=processes, worker_init_fn=lambda _, rank=rank: random.seed(rank))
+        for rank in range(2)
+    )
+    assert first[0] != first[1]
+    for epoch in range(2):
+        assert sorted(first[epoch] + second[epoch]) == [[index] for index in range(12)]
+
+
+def test_a_stream_that_never_repeats_its_order_is_refused():
+    with pytest.raises(Error, match="gives other samples each time"):
+        read_by(0, 2, Numbers(lambda: random.Random().sample(range(12), 12)))
+
+
+def test_a_joining_worker_that_counts_the_epochs_itself_fails_alone():
+    for joins in (False, True):
+        with Worker(start=(1, 4), joins=joins) as worker, pytest.raises(RuntimeError, match=r"job\.epochs") as caught:
+            list(join(worker)[0].loader(range(4), epochs=2))
+        assert isinstance(caught.value, Error) != joins

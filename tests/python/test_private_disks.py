@@ -51,8 +51,8 @@ def submit_keeps_best(team, slow, *flags):
 
 
 def warnings_of(team):
-    # A kill within job.agree() earns the survivor a warning of its own.
-    return [warning for warning in team.events("job", "ScriptWarning") if "job.agree()" not in warning]
+    # A kill within job.averaged() or job.agree() earns the survivor a warning of its own.
+    return [warning for warning in team.events("job", "ScriptWarning") if "this worker's own" not in warning]
 
 
 def test_the_best_model_outlives_its_writer(team, tmp_path):

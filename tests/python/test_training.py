@@ -380,3 +380,5 @@ def test_averaged_warns_when_alone_and_refuses_training():
         next(steps)
         with pytest.warns(match="nobody else came"), job.averaged(), pytest.raises(Error, match="inside `with"):
             next(steps)
+        job.finish()
+    assert "own weights, not the mean" in worker.ops("finish")[0]["warnings"][0]

@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import copy
 import functools
 from collections.abc import Callable, Iterable
 from typing import Any
@@ -39,11 +38,7 @@ def shard_of(session: Session, loader: Any) -> tuple[Shard, int]:
     is_plain = type(sampler) in (RandomSampler, SequentialSampler) and not getattr(sampler, "replacement", False)
     if not ((is_whole and is_plain) or isinstance(loader.dataset, IterableDataset)):
         options["sampler"] = sampler
-    dataset: Any = loader.dataset
-    if isinstance(dataset, IterableDataset) and getattr(dataset, "_distributed", None):  # by split_dataset_by_node()
-        dataset = copy.copy(dataset)
-        vars(dataset)["_distributed"] = None
-    return Shard(session, dataset, size, type(sampler) is not SequentialSampler, fill, options), size
+    return Shard(session, loader.dataset, size, type(sampler) is not SequentialSampler, fill, options), size
 
 
 def _only(convert: Callable[[Any], Any], samples: list[Any]) -> Any:
@@ -139,7 +134,9 @@ class Feed:
                 raise UsageError("the workers begin this training with different models, data or lengths")
         session.script.asked_length = self._clock.consulted = True
         session.script.order_seed = None if session.worker.hello.get("use_seed") else seed
-        session.open(plan, steps, self.epoch_steps or 1, min(first, steps), dataset=self._dataset)
+        with world.within(Scope.WORKER):  # as in fetch()
+            stream = shard.look()
+        session.open(plan, steps, self.epoch_steps or 1, min(first, steps), dataset=self._dataset, stream=stream)
         if not self.resume():
             self.step = self._clock.step = steps
 

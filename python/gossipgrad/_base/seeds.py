@@ -7,7 +7,7 @@ import contextlib
 import hashlib
 import random
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 import torch
 
@@ -19,16 +19,38 @@ def derive(*parts: object) -> int:
     return int.from_bytes(hashlib.sha256(repr(parts).encode()).digest()[:4], "little") >> 1
 
 
+def seed_generators(seed: int) -> None:
+    """Seeds the global generators of torch's CPU, of Python and of numpy."""
+    torch.default_generator.manual_seed(seed)
+    random.seed(seed + 1)
+    if numpy := sys.modules.get("numpy"):
+        numpy.random.seed(seed + 2)
+
+
+def save_generators() -> Callable[[], None]:
+    """Returns a function that puts those generators back into their present state."""
+    of_torch = torch.default_generator.get_state()
+    of_python = random.getstate()
+    numpy = sys.modules.get("numpy")
+    of_numpy = numpy and numpy.random.get_state()
+
+    def restore() -> None:
+        torch.default_generator.set_state(of_torch)
+        random.setstate(of_python)
+        if numpy:
+            numpy.random.set_state(of_numpy)
+
+    return restore
+
+
 @contextlib.contextmanager
 def global_seed(seed: int) -> Iterator[None]:
-    with torch.random.fork_rng(devices=[]), contextlib.ExitStack() as stack:
-        torch.default_generator.manual_seed(seed)
-        stack.callback(random.setstate, random.getstate())
-        random.seed(seed + 1)
-        if numpy := sys.modules.get("numpy"):
-            stack.callback(numpy.random.set_state, numpy.random.get_state())
-            numpy.random.seed(seed + 2)
+    restore = save_generators()
+    try:
+        seed_generators(seed)
         yield
+    finally:
+        restore()
 
 
 class Seeds:

@@ -22,12 +22,18 @@ _LEFT = (
     "the loop over the loader was left early, or is nested in itself. The other workers count on this one to read "
     f"its share of the epoch: to stop early, leave both loops and call job.finish(). {_PLAIN}"
 )
-COUNTS_EPOCHS = (
-    "a worker has joined or resumed after epoch 0, but its script counts the epochs itself, so its numbers are behind "
-    "and its last loops are empty. Loop over {}.epochs() instead of range()"
-)
 _END = object()
 _SLACK = 1.25  # of a length without lock step, for the next change of the shares
+
+
+def behind_in_epochs(owner: str, joins: bool) -> RuntimeError:
+    """Returns the error of a process whose range() begins behind the job. `owner` has the epochs() to use instead."""
+    message = (
+        "this worker has joined or resumed after the first epoch, but its script counts the epochs itself, so their "
+        f"numbers would be wrong. Loop over {owner}.epochs() instead of range(); the job's checkpoints stay valid"
+    )
+    # One of the package's own errors would fail the job, although its other workers count right.
+    return RuntimeError(f"gossipgrad: {message}") if joins else UsageError(message)
 
 
 class _Loop:
@@ -160,7 +166,8 @@ class Loader:
         plan, steps, per_epoch = self._length.plan(0 if samples == ENDLESS else samples, self._workers())
         self._shard.offset_of = lambda epoch: epoch * plan["samples"]
         session.updates.accumulates = bool(self._length.global_batch) or self._per_step > self._length.accumulate
-        session.open({**plan, **kind}, steps, per_epoch, min(start, plan["epochs"]), dataset=self.dataset)
+        start = min(start, plan["epochs"])
+        session.open({**plan, **kind}, steps, per_epoch, start, dataset=self.dataset, stream=self._shard.look())
         state = session.state
         while not session.done:
             if self._may_loop:
@@ -205,7 +212,7 @@ class Loader:
         if self._loops_begun >= self._epochs:
             raise UsageError(f"the loader can be read only once for each of its epochs={self._loops_begun}. {_PLAIN}")
         if epoch and not self._loops_begun:
-            self._worker.warn(COUNTS_EPOCHS.format("job"))
+            raise behind_in_epochs("job", self._worker.hello.get("joins", False))
         self._loops_begun += 1
 
     def _batches(self, loop: _Loop) -> Iterator[Any]:

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import array
+import copy
 import time
 from collections.abc import Callable, Iterator
 from itertools import groupby
@@ -13,11 +14,20 @@ from torch.utils.data import DataLoader, IterableDataset
 
 from .._base.errors import UsageError
 from .._protocol.messages import Frame
+from .._session.data_traits import FirstSamples
 from .._session.session import Session
 from .order import Sampled, Shuffled, order_of
 from .streams import ENDLESS, Stream
 
 OF_PROCESSES = ("num_workers", "worker_init_fn", "multiprocessing_context", "timeout", "prefetch_factor")
+
+
+def _whole(stream: Any) -> Any:
+    """Returns the stream as it was before split_dataset_by_node() of the datasets library."""
+    if getattr(stream, "_distributed", None):
+        stream = copy.copy(stream)
+        vars(stream)["_distributed"] = None
+    return stream
 
 
 class Shard:
@@ -50,7 +60,7 @@ class Shard:
             processes = {name: options.pop(name) for name in OF_PROCESSES if name in options}
             processes["prefetch_factor"] = (processes.get("prefetch_factor") or 2) * batch_size
             options.pop("persistent_workers", None)
-            self._order = dataset = Stream(dataset, shuffle, processes, session.worker.warn)
+            self._order = dataset = Stream(_whole(dataset), shuffle, processes)
         else:
             self._order = order_of(dataset, shuffle, sampler, batch_sampler, session.worker.warn)
         self.records = length = self._order.length
@@ -84,6 +94,11 @@ class Shard:
         steps, rest = divmod(self.left, self._step)
         return steps * self.step_batches + self.batches_of(rest)
 
+    def look(self) -> FirstSamples | None:
+        """Returns what the processes must compare before they share out a stream; None for other data."""
+        worker = self._session.worker
+        return self._order.look() if isinstance(self._order, Stream) and worker.replicas * worker.width > 1 else None
+
     def deal(self, step: Frame, is_prefetched: bool) -> bool:
         """Returns whether that `step` brings other positions."""
         if not (keys := step.keys).get("deal"):
@@ -108,6 +123,7 @@ class Shard:
         if self._batches is None:
             if isinstance(self._order, Stream):
                 self._order.readers = self._session.state.readers
+                self._order.is_own = self._session.state.own_streams
             self._batches = iter(self.loader)
         batch = next(self._batches, otherwise)
         self._session.logged.data_seconds += time.perf_counter() - began

@@ -3,11 +3,14 @@
 
 A stream is cut into lanes, and position p is record p // lanes of lane p % lanes. The job deals positions in turn, so
 each process follows one lane. After a fault it opens others too, and skips what has been read.
+
+Each open lane has its own state of the global generators, so a stream that shuffles by them has one order everywhere.
 """
 
 from __future__ import annotations
 
 import bisect
+import functools
 import hashlib
 import io
 import itertools
@@ -16,14 +19,16 @@ import pickle
 import random
 import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 import torch
-from torch.utils.data import DataLoader, IterableDataset
+from torch.utils.data import DataLoader, IterableDataset, get_worker_info
 
-from .._base.errors import UsageError, Warn
+from .._base.errors import UsageError
 from .._base.fingerprint import fingerprint
-from .._base.seeds import derive
+from .._base.seeds import derive, global_seed, save_generators, seed_generators
+from .._session import data_traits
 
 ENDLESS = 2**62
 _MIN_SHARDS_OF_UNEVEN_LANE = 16  # the records of a shorter lane come round more often
@@ -88,38 +93,90 @@ class _Opened(IterableDataset[Any]):
         return iter(self._shards.open(self._shards.names[self._index], self._seed))
 
 
+def _start_process(own: Callable[[int], object] | None, number: int) -> None:
+    """Runs the script's worker_init_fn, and takes back the seeds that it may have derived from the rank."""
+    if own is not None:
+        own(number)
+    if info := get_worker_info():
+        seed_generators(derive(info.seed))
+
+
+@dataclass
+class _Cursor:
+    """An open lane."""
+
+    source: object  # What is open.
+    record: int  # The next one.
+    samples: Iterator[Any]
+    restore_generators: Callable[[], None]
+
+
 class Stream:
     """Both the order and the data set of a loader. Its keys are (seed, epoch, position).
 
     Attributes:
     readers: the processes that the job was planned for.
+    is_own: each process has another stream, and so reads all of it.
     """
 
-    def __init__(self, stream: Any, shuffle: bool, processes: dict[str, Any], warn: Warn) -> None:
+    def __init__(self, stream: Any, shuffle: bool, processes: dict[str, Any]) -> None:
         """`processes` are the DataLoader's arguments for them."""
-        self._stream, self._shuffle, self._processes, self._warn = stream, shuffle, processes, warn
+        start = functools.partial(_start_process, processes.get("worker_init_fn"))
+        self._stream, self._shuffle, self._processes = stream, shuffle, {**processes, "worker_init_fn": start}
         self.length, self.readers, self._name = stream_length(stream), 1, type(stream).__name__
-        self._cursors: dict[int, tuple[object, int, Iterator[Any]]] = {}  # by lane: what is open, and the next record
+        self.is_own = False
+        self._cursors: dict[int, _Cursor] = {}  # by lane
+        self._active: _Cursor | None = None  # whose state the global generators have
         self._layout: tuple[int, list[int], list[int]] | None = None  # an epoch, its shards, and their ends
         self._unchecked = isinstance(stream, Shards)
 
     def keys(self, seed: int, epoch: int, places: list[int]) -> list[Any]:
         return [(seed, epoch, place) for place in places]
 
+    def look(self) -> data_traits.FirstSamples:
+        """Reads the first samples in forked children, so that the processes can compare them.
+
+        Raises:
+            UsageError: The stream has a length, and gives other samples each time.
+        """
+        is_plain = not _shard_count(self._stream)
+        fields, repeats = data_traits.of_stream(self._stream)
+        if is_plain and self.length != ENDLESS and not repeats:
+            raise UsageError(
+                f"the {self._name} gives other samples each time, so the workers' shares would overlap and leave some "
+                "unread. Let it shuffle by set_epoch(), or by the global generators of torch, random or numpy"
+            )
+        return data_traits.FirstSamples(fields, may_differ=is_plain and self.length == ENDLESS)
+
+    def __getitems__(self, keys: list[tuple[int, int, int]]) -> list[Any]:
+        restore = save_generators()
+        try:
+            return [self[key] for key in keys]
+        finally:
+            self._activate(None)
+            restore()
+
+    def _activate(self, cursor: _Cursor | None) -> None:
+        if cursor is not self._active:
+            if self._active:
+                self._active.restore_generators = save_generators()
+            if cursor:
+                cursor.restore_generators()
+            self._active = cursor
+
     def __getitem__(self, key: tuple[int, int, int]) -> Any:
         seed, epoch, place = key
         stream, shards = self._stream, _shard_count(self._stream)
         if isinstance(stream, Shards) and stream.counts is not None:
             return self._counted(stream.counts, seed, epoch, place)
-        if not shards and self.readers > 1:
-            self._warn(
-                f"the samples of the {self._name} are split between the workers, but not accounted for: each must get "
-                "all of it, and keeps its turns. Use gossipgrad.Shards, or a stream of the datasets library"
-            )
+        if self.is_own:  # Only the first position counts: a resumed process skips its share of those before it.
+            cursor = self._cursors.get(0)
+            record = cursor.record if cursor else place // self.readers
+            return self._read(0, epoch, record, derive(seed, place), lambda: self._cycle(seed, epoch, 0, 1))
         even = math.gcd(shards or 1, self.readers)
         lanes = self.readers if shards >= _MIN_SHARDS_OF_UNEVEN_LANE * self.readers else even
         record, lane = divmod(place, lanes)
-        return self._read(lane, epoch, record, lambda: self._cycle(seed, epoch, lane, lanes))
+        return self._read(lane, epoch, record, derive(seed, epoch, lane), lambda: self._cycle(seed, epoch, lane, lanes))
 
     def _counted(self, counts: list[int], seed: int, epoch: int, place: int) -> Any:
         if self._layout is None or self._layout[0] != epoch:
@@ -129,27 +186,32 @@ class Stream:
         record += lane * (self.length // self.readers) + min(lane, self.length % self.readers)
         at = bisect.bisect_right(ends, record)
         shard, left = order[at], ends[at] - record
-        sample = self._read(lane, (epoch, shard), counts[shard] - left, lambda: self._open(shard, seed, epoch))
-        if sample is _END or (left == 1 and next(self._cursors[lane][2], _END) is not _END):
+        source, skipped = (epoch, shard), counts[shard] - left
+        sample = self._read(lane, source, skipped, derive(seed, source), lambda: self._open(shard, seed, epoch))
+        if sample is _END or (left == 1 and next(self._cursors[lane].samples, _END) is not _END):
             how = "fewer" if sample is _END else "more"
             raise UsageError(f"shard {self._stream.names[shard]} has {how} samples than its count of {counts[shard]}")
         return sample
 
-    def _read(self, lane: int, source: object, record: int, open: Callable[[], Iterator[Any]]) -> Any:
+    def _read(self, lane: int, source: object, record: int, seed: int, open: Callable[[], Iterator[Any]]) -> Any:
+        """`seed` is for the global generators, if the source must be opened."""
         cursor = self._cursors.get(lane)
-        if cursor is None or cursor[0] != source or cursor[1] > record:
-            cursor = (source, 0, open())
-        if record > cursor[1] and self._unchecked:  # the order matters only if another reads what this one skips
+        if cursor is None or cursor.source != source or cursor.record > record:
+            cursor = self._cursors[lane] = _Cursor(source, 0, iter(()), functools.partial(seed_generators, seed))
+            self._activate(cursor)
+            cursor.samples = open()
+        self._activate(cursor)
+        skipped, cursor.record = record - cursor.record, record + 1
+        if skipped and self._unchecked:  # the order matters only if another reads what this one skips
             self._check_order()
-        self._cursors[lane] = (source, record + 1, cursor[2])
-        return next(itertools.islice(cursor[2], record - cursor[1], None), _END)
+        return next(itertools.islice(cursor.samples, skipped, None), _END)
 
     def _check_order(self) -> None:
         self._unchecked = False
         if _changes_order(lambda: self._stream.open(self._stream.names[0], 1)):
-            self._warn(
+            raise UsageError(
                 "open() of the Shards gives another order for the same seed, so some samples of a shard with several "
-                "readers stay unread, and others repeat. Shuffle only by the seed that open() gets"
+                "readers would stay unread, and others repeat. Shuffle only by the seed that open() gets"
             )
 
     def _cycle(self, seed: int, first: int, lane: int, lanes: int) -> Iterator[Any]:
@@ -196,10 +258,15 @@ def _identity(sample: Any) -> object:
     return hashlib.sha256(file.getbuffer()).digest()
 
 
+def _identities(open: Callable[[], Iterable[Any]], count: int) -> list[object]:
+    with global_seed(0):
+        return list(map(_identity, itertools.islice(open(), count)))
+
+
 def _changes_order(open: Callable[[], Iterable[Any]]) -> bool:
     """True only if most samples that can be recognized have moved. Random augmentation may change the samples."""
     for count in (_FEW, _MANY):
-        first, second = (list(map(_identity, itertools.islice(open(), count))) for _ in range(2))
+        first, second = (_identities(open, count) for _ in range(2))
         if first == second:
             return False
     moved = [second.index(each) != at for at, each in enumerate(first) if first.count(each) == second.count(each) == 1]

@@ -24,6 +24,7 @@ class Gathers:
     def __init__(self, request: Callable[[bytearray], list[Any] | None]) -> None:
         """`request` returns the members' parts by rank, None for an empty one; or None if they could not meet."""
         self._request, self.why_alone = request, ""  # `request` sets the reason for its None
+        self.came_late = False  # to the last call between rounds, whose result the others had forgotten
         self._call = (0, 0)  # the round, and the number within its end
         self._settled: tuple[tuple[int, int], list[Any]] | None = None
 
@@ -46,7 +47,7 @@ class Gathers:
 
     def between_rounds(self, value: Any, first_only: bool) -> list[Any]:
         call = self._call = (self._call[0], self._call[1] + 1)
-        helps = False
+        helps = self.came_late = False
         while True:
             answer = self.plain({"call": call, "value": value, "settled": self._settled if helps else None}) or []
             parts = [part for part in answer if part]
@@ -58,6 +59,7 @@ class Gathers:
                 if not is_forgotten:
                     helps = True
                     continue
+                self.came_late = True
             values = values or [part["value"] for part in parts if part["call"] == call]
             self._settled = (call, values[:1] if first_only else values)
             return list(values)

@@ -11,7 +11,7 @@ import os
 import random
 import re
 import sys
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import islice
 from typing import Any, NamedTuple
 
@@ -24,7 +24,9 @@ _SAMPLES = 16
 _PASSES = 4  # with two, a rare transform would hit the same sample in both for about 1% of the workers
 _SECONDS = 5.0
 _MAX_VALUES = 4096  # of one field of one sample
-_GRID, _MARGIN = 16, 1e-3  # steps in 1; the part of a step that rounding errors stay within
+# Steps in 1, and the part of a step that half the difference between two machines stays within. Their image decoders
+# and GPUs may round differently.
+_GRID, _MARGIN = 4, 1e-2
 # How launchers, torch.distributed and the frameworks tell a process which one it is.
 _RANK = re.compile(
     r"(\w+_)?RANK|SLURM_(PROC|NODE|LOCAL)ID|(get|global|node|local)_rank|(local_)?process_index"
@@ -39,6 +41,39 @@ class _Summary(NamedTuple):
     exact: str
     projections: tuple[float, ...] = (0.0, 0.0, 0.0)
     norm: float = 0.0
+
+
+class FirstSamples(NamedTuple):
+    """What a process knows of its stream before it reads from it."""
+
+    fields: traits.Traits
+    may_differ: bool  # The stream has no length and no shards, so each process may read another.
+
+
+def of_stream(stream: Any) -> tuple[traits.Traits, bool]:
+    """Returns the traits of the first samples, and False if two reads differ in every field that varies. Never raises.
+
+    Each read has a child of its own, since a stream may keep a generator or a position.
+    """
+
+    def look() -> traits.Traits:
+        with global_seed(0):
+            samples = [_summarize_sample(sample, at) for at, sample in enumerate(islice(stream, _SAMPLES))]
+        fields = {field: [sample[field] for sample in samples if field in sample] for field in samples[0]}
+        varying = {field: rows for field, rows in fields.items() if len({(row.exact, row.norm) for row in rows}) > 1}
+        found = {f"the training data ({field})": _combine(rows) for field, rows in varying.items()}
+        return {name: value for name, value in found.items() if value and traits.is_valid_name(name)}
+
+    first = forked.run(look, _SECONDS) or {}
+    second = (first and forked.run(look, _SECONDS)) or {}
+    stable = dict(first.items() & second.items())
+    return stable, bool(stable) or not first.keys() & second.keys()
+
+
+def differ(streams: Iterable[traits.Traits]) -> bool:
+    """Returns whether two of them have different values for one field."""
+    pairs = {pair for fields in streams for pair in fields.items()}
+    return len(dict(pairs)) < len(pairs)
 
 
 def of_dataset(dataset: Any, knows_rank: Callable[[], bool]) -> traits.Traits:

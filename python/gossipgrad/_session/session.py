@@ -15,7 +15,7 @@ import torch
 from .._base import safetensors, traits
 from .._base.device import device_name, gpu_id, has_gpu
 from .._base.dtensor import reshard
-from .._base.errors import JobError, UsageError, warn
+from .._base.errors import JobError, UsageError
 from .._base.seeds import Seeds
 from .._exchange import codec, signs
 from .._exchange.gradients import Gradients, has_hook, refuse_sparse, scratch_floats
@@ -107,7 +107,16 @@ class Session:
     def seed(self) -> int:
         return self._seeds.own(self.worker.hello["rank"], self.worker.hello.get("view", 0))
 
-    def open(self, plan: Plan, steps: int, per_epoch: int, start: int, gaps: bool = False, dataset: Any = None) -> None:
+    def open(
+        self,
+        plan: Plan,
+        steps: int,
+        per_epoch: int,
+        start: int,
+        gaps: bool = False,
+        dataset: Any = None,
+        stream: data_traits.FirstSamples | None = None,
+    ) -> None:
         """`steps` and `per_epoch` are the planned ones. `start` counts epochs if there is a `per_epoch`, else steps.
 
         With the clock's `rounds` it counts steps too.
@@ -134,6 +143,7 @@ class Session:
             start * (1 if rounds else per_epoch or 1),
         )
         start, start_read = rounds.locate(rounds.offset(start)) if rounds else (start, 0)
+        state.own_streams = stream is not None and self._streams_differ(stream)
         state.extras.verify()
         gradients = worker.hello["sync"] == "gradients"
         if not worker.is_absent:
@@ -169,7 +179,8 @@ class Session:
         # Once: the data of a later training may follow from the first, and a restarted script's `open` is not sent.
         if worker.hello.pop("traits", False) and worker.group.rank == 0:
             data = data_traits.of_dataset(dataset, lambda: self.knows_rank or len(set(seeds)) > 1)
-            request["traits"] = {**traits.of_program(), **data}
+            of_stream = stream.fields if stream and not stream.may_differ else {}
+            request["traits"] = {**traits.of_program(), **data, **of_stream}
         opened = worker.request({**request, **plan}, "opened")
         if not worker.is_absent:
             self._share(opened, gradients, mixes_momentum=bool(momentum))
@@ -178,6 +189,18 @@ class Session:
             state.later.watch(self.updates.correct)
             if not worker.hello.get("identical_replicas"):  # Those all skip the same steps, as under DDP.
                 state.schedulers.watch_updates()
+
+    def _streams_differ(self, stream: data_traits.FirstSamples) -> bool:
+        """All processes of the first workers must call it at their start. Raises if they must not differ."""
+        own = self.worker.group.gather(stream.fields)
+        workers = (self._meets() and self._gathers.plain(own)) or [own]
+        differ = data_traits.differ(fields for processes in workers for fields in processes)
+        if differ and not stream.may_differ:
+            raise UsageError(
+                "the stream begins with other samples in each process, so it shards or shuffles itself. The job shares "
+                "it out, and would skip or repeat samples: give all processes the whole stream, with one seed"
+            )
+        return differ
 
     def _check_gpus(self, model: Model, gpus: list[str]) -> None:
         if model.device.type == "cpu" and not (model.is_sharded or self.worker.is_absent) and has_gpu():
@@ -359,6 +382,8 @@ class Session:
     def gather(self, value: Any, method: str = "gather") -> list[Any]:
         if (values := self.collect(value, self.device, first_only=method == "agree")) is None:
             self.worker.warn(f"job.{method}() has only this worker's own value: {self.why_alone}")
+        elif self.at_round_end and self._gathers.came_late:
+            self.worker.warn(f"job.{method}() lacks the values of the workers that had passed that call")
         return values or [value]
 
     @property
@@ -415,7 +440,7 @@ class Session:
                 answer = self._exchange({"op": "average", "in_step": self.phase is Phase.IN_STEP}, "ok", "alone").keys
             if answer["op"] == "alone":
                 undo()  # a part may be the mean
-                warn(f"job.averaged() has this worker's own weights, not the mean: {answer['reason']}")
+                self.worker.warn(f"job.averaged() has this worker's own weights, not the mean: {answer['reason']}")
             self._average_iterates()
             self._averaging = True
             try:

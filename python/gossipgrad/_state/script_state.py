@@ -80,6 +80,7 @@ class State:
         self.schedulers = Schedulers(model.optimizers, [*given, *self._found.schedules], script.paces, clock.planned)
         self.epoch = self.order_seed = 0
         self.readers = 1  # the lanes of a stream
+        self.own_streams = False  # each process reads all of its own, instead of a share
         self.begun = self.inherited = self.final = self.has_peers = False
         self._after_epoch: int | None = None  # the one that has ended since the last step
         self._steps, self._verified, self._was_writer = 0, False, False
@@ -220,7 +221,7 @@ class State:
         pace = {"planned_per_epoch": clock.per_epoch, "left_lock_step": clock.disturbed, "local": clock.local_step}
         schedules = {name: getattr(self.schedulers, name) for name in ("planned", "taken", "periods")}
         replica = {"readers": self.readers, "companions": list(self.replica.copies.iterate_keys)}
-        return self.extras.content({**loop, **pace, **schedules, **replica})
+        return self.extras.content({**loop, **pace, **schedules, **replica, "own_streams": self.own_streams})
 
     def set(self, what: str, file: bytearray) -> None:
         if what == "buffers":
@@ -258,6 +259,7 @@ class State:
         self.inherited = clock.local_step > 0
         self.order_seed = loop.get("seed", int(self._hello["seed"]))
         self.readers = loop.get("readers", self.readers)
+        self.own_streams |= loop.get("own_streams", False)
         ratio, periods = own_per_epoch / (clock.per_epoch or 1) or 1.0, loop.get("periods", ())
         self.schedulers.resume(loop["planned"], loop["taken"], ratio, periods, self._script.asked_length)
         self.replica.copies.note_loaded(loop.get("companions", []))

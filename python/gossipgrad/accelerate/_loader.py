@@ -18,7 +18,7 @@ from .._adapter.feed import Feed
 from .._adapter.member import Member
 from .._adapter.world import world
 from .._base.errors import UsageError, require_count
-from .._data.loader import COUNTS_EPOCHS
+from .._data.loader import behind_in_epochs
 from ._evaluation import Evaluations
 
 AFTER_LOOK = (
@@ -174,7 +174,7 @@ class Loader:
         if self._loops >= self._epochs:
             raise UsageError(f"the script reads its data more often than epochs={self._epochs} of prepare() says")
         if is_running and feed.epoch > self._loops:
-            self._member.warn(COUNTS_EPOCHS.format("loader"))
+            raise behind_in_epochs("loader", world.joins)
         with contextlib.ExitStack() as at_end:
             self._accelerator.gradient_state._add_dataloader(self)
             at_end.callback(self._accelerator.gradient_state._remove_dataloader, self)

@@ -351,6 +351,25 @@ def hidden_wrapper():
     return job, None
 
 
+def sharding_stream(kind):
+    class Endless(torch.utils.data.IterableDataset):
+        def __iter__(self):
+            return itertools.count(LOCAL_RANK, 2)
+
+    class Sized(Endless):
+        def __len__(self):
+            return 8
+
+    model, optimizer = linear()
+    job, seen = gossipgrad.join(model, optimizer), []
+    loader = job.loader(Sized() if kind == "sized" else Endless(), 2, steps=2, round_steps=2)
+    for _ in job.rounds():
+        for batch in loader:
+            seen += batch.tolist()
+            step(model, optimizer)
+    return job, seen
+
+
 def no_gradients():
     model, optimizer = linear()
     job = gossipgrad.join(model, optimizer)
