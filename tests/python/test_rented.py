@@ -236,7 +236,8 @@ def test_workers_that_differ_are_named_or_refused(cloud):
     (cloud.add_worker("box2").home / "spirals.py").write_text(script.replace("dim=1), spiral", "dim=1), 2 - spiral"))
     named = r"worker box2.* differs from worker box1\S+ in spirals.py, the training data \(item 1 of a sample\):"
     for mismatch in ("warn", "fail", "ignore"):
-        submit = f"ggctl submit --workers 2 --set script.mismatch={mismatch} --wait -- python spirals.py"
+        setting = "" if mismatch == "fail" else f"--set script.mismatch={mismatch}"
+        submit = f"ggctl submit --workers 2 {setting} --wait -- python spirals.py"
         assert bool(re.search(named, cloud.laptop.run(submit, check=mismatch != "fail"))) == (mismatch != "ignore")
 
 

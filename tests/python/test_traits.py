@@ -75,9 +75,9 @@ def test_open_has_traits_only_on_request():
     assert first["traits"] == joining["traits"]
 
 
-def test_an_edit_counts_but_not_line_endings_or_a_local_version(load, monkeypatch):
+def test_an_edit_counts_but_not_line_endings_or_a_patch_version(load, monkeypatch):
     first = load("models/net.py", "a = 1\nb = 2\n")
-    monkeypatch.setattr(torch, "__version__", first["the version of torch"] + "+cu121")
+    monkeypatch.setattr(torch, "__version__", ".".join([*torch.__version__.split(".")[:2], "99+cu121"]))
     assert load("models/net.py", "\ufeffa = 1\r\nb = 2") == first
     assert differing(first, load("models/net.py", "a = 2\nb = 2\n")) == {"models/net.py"}
 
@@ -117,6 +117,12 @@ def test_floats_may_differ_in_their_last_bit():
     assert differing(first, look(lambda index: (X[index].flip(0),))) == {IMAGE}
 
 
+def test_machines_may_round_their_floats_differently():
+    for seed in range(8):
+        exact, noise = torch.randn(2, 100, 8, generator=torch.Generator().manual_seed(seed))
+        assert not differing(look(exact.__getitem__), look((exact + 2e-3 * noise).__getitem__))
+
+
 def test_kinds_of_fields():
     kept = {"ids": [1, 2], "text": "a cat", "array": X.numpy()[::-1], "nan": float("nan"), "empty": []}
     skipped = {"file": "/data/a.png", "path": Path("a"), "object": object(), "device": X.to("meta")}
@@ -137,7 +143,7 @@ def test_data_may_depend_on_another_rank(load):
     assert look()
 
 
-def test_a_stream_is_not_read():
+def test_a_stream_with_one_reader_is_not_read():
     class Stream(Samples, torch.utils.data.IterableDataset):
         __iter__ = None
 

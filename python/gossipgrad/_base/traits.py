@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The code and the versions that workers compare before the first step. A trait that is absent is never a warning."""
+"""The code and the versions that workers compare before the first step. A trait that is absent is never a mismatch."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def of_program() -> Traits:
     traits = {}
     with contextlib.suppress(Exception):  # a script can put anything into sys.modules
         for package in ("torch", "gossipgrad"):
-            traits[f"the version of {package}"] = sys.modules[package].__version__.partition("+")[0]
+            traits[f"the version of {package}"] = ".".join(sys.modules[package].__version__.split(".")[:2])
         files = _file_digests()
         for name in list(filter(is_valid_name, files))[:_MAX_FILES]:
             traits[name] = files.pop(name)

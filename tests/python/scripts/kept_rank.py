@@ -35,7 +35,7 @@ model = torch.nn.Linear(8, 1)
 optimizer = torch.optim.SGD(model.parameters(), 0.01)
 job = gossipgrad.join(model, optimizer)
 saves = Path(sys.argv[1], "saves") if job.rank == 0 else None
-loader = job.loader(torch.randn(80, 8), 4, epochs=4)
+loader = job.loader(torch.randn(80, 8, generator=torch.Generator().manual_seed(0)), 4, epochs=4)
 job.track(schedule := Schedule())
 for epoch in getattr(job, sys.argv[2])():
     length = len(loader)
