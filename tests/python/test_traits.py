@@ -118,7 +118,7 @@ def test_floats_may_differ_in_their_last_bit():
 
 
 def test_machines_may_round_their_floats_differently():
-    for seed in range(8):
+    for seed in (20, 28, 29):  # Their summaries lie near the boundaries of a finer grid.
         exact, noise = torch.randn(2, 100, 8, generator=torch.Generator().manual_seed(seed))
         assert not differing(look(exact.__getitem__), look((exact + 2e-3 * noise).__getitem__))
 
