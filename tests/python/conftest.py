@@ -8,6 +8,7 @@ prefix GG_, because a worker hides such variables from its script.
 
 import contextlib
 import os
+import sys
 import tempfile
 
 import gpus
@@ -52,6 +53,13 @@ def pytest_collection_modifyitems(items):
 def plain_processes(request, monkeypatch):
     if request.node.get_closest_marker("plain"):
         monkeypatch.setenv("TEST_PLAIN", "1")
+
+
+@pytest.fixture(autouse=True)
+def no_objects_of_earlier_tests():
+    """Keeps a job in this process from tracking the models and scalers that other tests have left alive."""
+    if made := sys.modules.get("gossipgrad._base.made"):
+        made._objects.clear()
 
 
 @pytest.fixture(scope="session")
