@@ -143,6 +143,12 @@ def test_a_checkpoint_without_the_scheduler_opens_and_says_what_it_lacks():
         resumed(files, KINDS["lambda"])
 
 
+def test_an_unused_scaler_is_not_missed():
+    _, files = checkpoint(lambda *_: (list, list))
+    _, scale = resumed(files, lambda *_: (list, torch.amp.GradScaler("cpu").get_scale))
+    assert scale == 2**16
+
+
 def test_a_scheduler_that_cannot_continue_is_refused_at_the_start():
     class IteratingScheduler(CountingScheduler):
         def __init__(self, optimizer):

@@ -27,6 +27,7 @@ class ObjectState:
         """Raises StateError if the object keeps its position in an iterator, which cannot be stored."""
         self.kind = type(item).__name__
         self._is_loaded = False
+        self._unloaded: tuple[str, Callable[[], None]] | None = None  # Its first state, and whom to tell of a change.
         has_methods = hasattr(item, "state_dict") and hasattr(item, "load_state_dict")
         attributes: dict[str, Any] = getattr(item, "__dict__", {})
         self._get = item.state_dict if has_methods else attributes.copy
@@ -41,7 +42,10 @@ class ObjectState:
                 )
 
     def state_dict(self) -> Any:
-        return _storable(self._get())
+        state = _storable(self._get())
+        if self._unloaded and _numbers(state) != self._unloaded[0]:
+            self._unloaded[1]()
+        return state
 
     def before_load(self, _: Any) -> None:
         self._is_loaded = True
@@ -50,8 +54,14 @@ class ObjectState:
         self._set(_restored(state, self._get()))
 
     def if_not_loaded(self, report: Callable[[], None]) -> None:
+        """Reports once the object changes: one that the script has discarded has lost nothing."""
         if not self._is_loaded:
-            report()
+            self._unloaded = (_numbers(_storable(self._get())), report)
+
+
+def _numbers(state: Any) -> str:
+    """Returns the state without the values of its tensors."""
+    return repr(safetensors.pack(state, "", {}))
 
 
 def _storable(value: Any) -> Any:
