@@ -6,7 +6,7 @@ endif()
 gg_library(telemetry
   SRCS build_version.cc http_server.cc logging.cc metrics_format.cc metrics_markdown.cc openmetrics.cc
        port_file.cc process_usage.cc prometheus_sink.cc
-       log_memory.cc metrics_relay.cc
+       log_memory.cc metrics_relay.cc socket_owner.cc
   DEPS core core/metrics
   ABSL status statusor strings str_format span time any_invocable
   PRIVATE_EXT boost prometheus spdlog json)

@@ -2,6 +2,7 @@
 #include "telemetry/http_server.h"
 
 #include <fcntl.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
@@ -19,6 +20,7 @@
 #include <boost/beast/http/status.hpp>
 #include <chrono>
 #include <deque>
+#include <optional>
 #include <thread>
 #include <utility>
 
@@ -28,6 +30,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "core/hex.h"
+#include "telemetry/socket_owner.h"
 
 namespace gg {
 namespace {
@@ -106,6 +109,20 @@ std::string ToText(const HttpReply& reply, bool with_body) {
   return text;
 }
 
+SocketEnd EndOf(const tcp::endpoint& endpoint) {
+  const asio::ip::address address = endpoint.address();
+  const asio::ip::address_v6 v6 =
+      address.is_v4() ? asio::ip::make_address_v6(asio::ip::v4_mapped, address.to_v4())
+                      : address.to_v6();
+  return {v6.to_bytes(), endpoint.port()};
+}
+
+bool IsOnLoopback(const SocketEnd& end) {
+  const asio::ip::address_v6 v6(end.address);
+  return v6.is_v4_mapped() ? asio::ip::make_address_v4(asio::ip::v4_mapped, v6).is_loopback()
+                           : v6.is_loopback();
+}
+
 // One connection. All but the pages runs on the server's one thread; it lives as long as it waits for something.
 class Connection : public std::enable_shared_from_this<Connection> {
  public:
@@ -113,6 +130,9 @@ class Connection : public std::enable_shared_from_this<Connection> {
       : options_(*options), pages_(*pages), stream_(std::move(socket)) {}
 
   void Start() {
+    ErrorCode gone;  // The address is then 0.0.0.0, which is nobody's.
+    client_ = EndOf(stream_.socket().remote_endpoint(gone));
+    server_ = EndOf(stream_.socket().local_endpoint(gone));
     parser_.header_limit(kMostHeaderBytes);
     stream_.expires_after(absl::ToChronoNanoseconds(options_.patience));
     http::async_read_header(
@@ -154,7 +174,17 @@ class Connection : public std::enable_shared_from_this<Connection> {
   }
 
   HttpReply Page(const HttpRequest& asked) const {
+    if (options_.own_user_only) {
+      const std::optional<uid_t> user = OwnerOfTcpSocket(client_, server_);
+      if (user != geteuid() && user != uid_t{0})
+        return Fresh(403, kPlain, "this page serves only the user who has started it\n");
+    }
     if (asked.path == "/metrics" && options_.metrics) {
+      if (!options_.public_metrics && !IsOnLoopback(client_)) {
+        return Fresh(403, kPlain,
+                     "this daemon has TLS, so /metrics answers only on loopback; start it with "
+                     "--public-metrics to let other machines scrape it\n");
+      }
       const std::string accept(parser_.get()[http::field::accept]);
       const MetricsFormat format = NegotiateMetricsFormat(accept);
       return Fresh(200, ContentTypeOf(format), options_.metrics(format));
@@ -187,6 +217,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   const HttpServerOptions& options_;
   asio::thread_pool& pages_;
   beast::tcp_stream stream_;
+  SocketEnd client_;
+  SocketEnd server_;
   beast::flat_buffer buffer_;
   http::request_parser<http::empty_body> parser_;
   std::string reply_;

@@ -42,6 +42,11 @@ struct HttpServerOptions {
   std::string listen = "127.0.0.1:0";
   // Body of /metrics in the format that the request asks for. Null: there is no such page.
   std::function<std::string(MetricsFormat)> metrics;
+  // False: /metrics answers 403 unless the client has a loopback address.
+  bool public_metrics = true;
+  // True: `metrics` and `pages` answer 403 unless the client is a process of this machine that runs
+  // as the server's user, or as root.
+  bool own_user_only = false;
   // OK answers 200 "ok", an error 503 with the message. /livez must not depend on other daemons,
   // /readyz may. They must not block: all clients wait for them.
   std::function<absl::Status()> live;

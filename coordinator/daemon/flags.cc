@@ -93,6 +93,9 @@ std::variant<Flags, Leave> ParseFlags(int argc, const char* const* argv) {
   app.add_option("--http-listen", flags.http_listen,
                  "host:port of the web page, /metrics, /livez and /readyz; port 0 = any")
       ->capture_default_str();
+  app.add_flag("--public-metrics", flags.public_metrics,
+               "with TLS, serve /metrics also to other machines; it names jobs and hosts, and has "
+               "no authentication");
   app.add_option("--page-host", flags.page_hosts,
                  "host name (of this machine or a proxy) that browsers may use for the page; IP "
                  "addresses and names without a dot are always allowed (repeatable)")

@@ -31,6 +31,7 @@ inline constexpr int kExitPermission =
 struct Flags {
   std::string listen = "127.0.0.1:7070";  // where ggctl looks when it is told nothing
   std::string http_listen = "127.0.0.1:7071";
+  bool public_metrics = false;          // with `tls`, other machines may read /metrics
   std::vector<std::string> page_hosts;  // names that browsers may ask for the page by
   std::string store;                    // "" and ":memory:" = in memory
   std::string port_file;

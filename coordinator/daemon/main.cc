@@ -233,6 +233,7 @@ int Serve(const Flags& flags) {
     return ExitCode(server.status());
   }
   http_options.listen = flags.http_listen;
+  http_options.public_metrics = tls == nullptr || flags.public_metrics;
   http_options.live = [&] { return (*server)->Live(); };
   http_options.ready = [&] { return (*server)->Ready(); };
   std::vector<std::string> names = flags.page_hosts;

@@ -197,10 +197,12 @@ class Identities(TeamTest):
         team.kill("coordinator")
         team.serve()
         self.assertEqual(team.boot("box3").wait(30), 77)
+        self.assertEqual(team.boot("box3", "--worker-id", "renamed").wait(30), 77)
         team.ggctl("revoke", "--undo", names[2])
         team.add_worker("box3")
-        team.ggctl("revoke", f"token/{names[1]}")
         self.assertEqual(team.boot("box4").wait(30), 77)
+        team.ggctl("revoke", "--undo", f"token/{names[1]}")
+        team.add_worker("box4")
         self.assertIn("is not known", team.ggctl("revoke", "token/typo", code=None))
         self.assertIn("is known as typo", team.ggctl("revoke", "typo", code=None))
 

@@ -95,6 +95,7 @@ class Soak:
         assert machine.worker.wait(60) == 77
         assert "was revoked" in machine.run(self.cloud.join, check=False)
         machine.kill()
+        self.cloud.join = self.cloud.laptop.run("ggctl join-command").splitlines()[-1]
         self.workers.append(self.add_worker())
 
     def fill_worker(self):

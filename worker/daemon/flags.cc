@@ -134,6 +134,9 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
                  "HOST or HOST:PORT that other workers connect to (default: that of --listen)");
   app.add_option("--http-listen", flags.http_listen, "HOST:PORT of /metrics, /livez and /readyz")
       ->capture_default_str();
+  app.add_flag("--public-metrics", flags.public_metrics,
+               "with TLS, serve /metrics also to other machines; it names jobs and hosts, and has "
+               "no authentication");
   app.add_option("--threads", flags.threads,
                  "compute threads; 0 = one per core allowed by affinity and CPU quota")
       ->capture_default_str()

@@ -32,6 +32,7 @@ struct WorkerFlags {
   std::optional<JoinToken> join;  // gives `tls` once it is traded
   std::string join_name;          // for its certificate; "" = as in machine_name.h
   std::string http_listen = "127.0.0.1:0";
+  bool public_metrics = false;  // with `tls`, other machines may read /metrics
   int threads = 0;      // > 0 after ParseWorkerFlags
   Placement placement;  // of their CPUs and memory
   std::string device = "auto";

@@ -399,6 +399,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     OpenRdma();
     HttpServerOptions http;
     http.listen = flags_.http_listen;
+    http.public_metrics = tls_ == nullptr || flags_.public_metrics;
     http.metrics = [this](MetricsFormat format) {
       RefreshMetrics();
       return metrics_->Text(format);

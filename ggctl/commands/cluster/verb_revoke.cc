@@ -3,6 +3,7 @@
 #include <iostream>
 #include <memory>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "core/revocation.h"
@@ -35,6 +36,22 @@ absl::StatusOr<std::string> SubjectToRevoke(std::string text) {
   return token.identity.own.Subject();
 }
 
+// The holder of a token chooses the certificate's name, and could join again under another.
+absl::Status RevokeTokenOf(Session& session, absl::string_view certificate) {
+  if (!absl::StrContains(certificate, '@')) return absl::OkStatus();  // as in JoinedName
+  const auto answer =
+      session.Client().Revoke(absl::StrCat(kTokenSubject, certificate), /*undo=*/false);
+  if (absl::IsNotFound(answer.status())) {
+    session.Hint("If it has joined with a token that is still valid: ggctl revoke TOKEN");
+    return absl::OkStatus();
+  }
+  GG_RETURN_IF_ERROR(Annotate(answer.status(), "revoking its join token"));
+  session.PrintLine(answer->subject() + " revoked");
+  session.Hint(
+      "That is its join token. Other members stay; for new ones, run `ggctl join-command`.");
+  return absl::OkStatus();
+}
+
 absl::Status RevokeOrList(Session& session, const RevokeOptions& options) {
   GG_ASSIGN_OR_RETURN(const std::string subject, SubjectToRevoke(options.subject));
   if (subject.empty() && !options.lists)
@@ -46,11 +63,9 @@ absl::Status RevokeOrList(Session& session, const RevokeOptions& options) {
   }
   session.PrintLine(answer.subject() + (options.undo ? " is valid again" : " revoked"));
   if (options.undo) return absl::OkStatus();
-  session.Hint(
-      answer.subject().starts_with(kTokenSubject)
-          ? "Machines that have joined with it stay members."
-          : absl::StrCat("If it has joined with a token that is still valid: ggctl revoke ",
-                         kTokenSubject, absl::StripPrefix(answer.subject(), kCertificateSubject)));
+  if (absl::string_view name = answer.subject(); absl::ConsumePrefix(&name, kCertificateSubject))
+    return RevokeTokenOf(session, name);
+  session.Hint("Machines that have joined with it stay members.");
   return absl::OkStatus();
 }
 

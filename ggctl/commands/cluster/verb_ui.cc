@@ -109,7 +109,7 @@ Action AddUi(CLI::App& app) {
       if (!*loopback) {
         return session.Fail(ExitCode::kUsage,
                             "--listen: must be a loopback address such as 127.0.0.1:0, because "
-                            "anyone who connects sees the cluster with your permissions");
+                            "the page is only for you, and has no login");
       }
     }
     Signals signals;
@@ -119,6 +119,7 @@ Action AddUi(CLI::App& app) {
       session.Warn(std::string(info.status().message()));
     ClientView view(&client);
     HttpServerOptions http;
+    http.own_user_only = true;
     http.pages = [&view](const HttpRequest& request) { return Answer(request, {}, &view); };
     const auto server = Listen(options->listen, std::move(http));
     if (!server.ok())
