@@ -78,7 +78,7 @@ gg_layer(worker/inference    core core/spec platform kernels kernels/registry mo
                              worker/data/formats/registry worker/engine worker/nn worker/nn/models)
 # One library. Each of its directories uses only those before it (worker/script/README.md).
 gg_layer(worker/script/link     core)
-gg_layer(worker/script/process  core core/spec worker/script/link)
+gg_layer(worker/script/process  core platform core/spec worker/script/link)
 gg_layer(worker/script/protocol core core/metrics worker/arena worker/train worker/script/link worker/script/process)
 gg_layer(worker/script/replica  core platform model worker/arena worker/exchange worker/script/link worker/script/protocol)
 gg_layer(worker/script/collectives core core/spec worker/arena worker/transport worker/collective worker/exchange worker/elastic worker/train worker/script/protocol worker/script/replica)

@@ -21,7 +21,7 @@ gg_library(ggctl
        commands/cluster/verb_join.cc commands/cluster/verb_revoke.cc commands/files/verb_model_pull.cc commands/files/verb_model_run.cc commands/files/verb_recover.cc commands/verb_man.cc input/job_input.cc input/model_source.cc output/listing.cc output/output.cc
        # These do not.
        checks/doctor_cluster.cc checks/doctor_tls.cc checks/job_checks.cc checks/model_checks.cc checks/script_checks.cc client/client.cc
-       client/contexts.cc client/follow_logs.cc client/job_follower.cc client/job_log.cc client/job_parts.cc client/kubectl.cc
+       client/contexts.cc client/follow_logs.cc client/job_credentials.cc client/job_follower.cc client/job_log.cc client/job_parts.cc client/kubectl.cc
        client/run_directory.cc client/script_console.cc client/script_files_pull.cc client/selector.cc client/session.cc client/transfers.cc commands/verb_table.cc compare/compare_html.cc
        compare/compare_output.cc compare/compare_plan.cc compare/compare_text.cc compare/comparison.cc exit_code.cc input/job_checkpoints.cc
        input/model_facts.cc input/new_job.cc output/cells.cc output/changed_job.cc output/format.cc output/job_json.cc output/json_columns.cc output/json_path.cc

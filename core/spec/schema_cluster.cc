@@ -313,7 +313,7 @@ std::vector<Field> ClusterFields() {
            "is the current directory."),
       Map("spec.script.env", GG_REF(script.env),
           "Variables to add to the script's environment. Everyone who can see the job can read "
-          "them, so use `secrets` for tokens."),
+          "them, except for credentials such as `HF_TOKEN`, which `ggctl` moves to `secrets`."),
       Float("spec.script.step_timeout_seconds", GG_REF(script.step_timeout_seconds), "seconds",
             From(0.1, 604800),
             "The script counts as hung after this long without finishing a step. Allow for "

@@ -49,6 +49,7 @@ cpus=${SLURM_CPUS_PER_TASK:-$((node_cpus > per_node ? node_cpus / per_node : 1))
 read -ra flags <<<"${GOSSIPGRAD_WORKER_FLAGS:-}"
 if [ -n "$script" ]; then  # the GPU is the script's
   [[ " ${flags[*]} " = *" --allow-scripts "* ]] || flags+=(--allow-scripts)
+  flags+=(--no-hide-keys)  # the keys are this run's own, and the script may start a container
 elif [[ -n ${SLURM_GPUS_PER_TASK:-}${SLURM_GPUS_PER_NODE:-}${SLURM_GPUS:-} && " ${flags[*]}" != *" --device"* ]]; then
   flags+=(--device cuda)
 fi

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/clock.h"
 #include "core/status.h"
+#include "ggctl/client/job_credentials.h"
 #include "ggctl/exit_code.h"
 #include "ggctl/jobfile/spec_writer.h"
 #include "proto/codec/job_spec_codec.h"
@@ -26,8 +27,10 @@ std::string ShortHashOf(absl::string_view text) {
 // kAborted: the workers of the job to replace are still there.
 absl::StatusOr<ApplyPlan> TryToPlan(JobClient& client, JobSpec spec, const std::string& key) {
   spec.labels.erase(kAppliedLabel);
+  JobSpec stored = spec;  // Everyone can read the label, and could test a guess against it.
+  TakeCredentials(stored.script);
   const std::string fingerprint =
-      ShortHashOf(key.empty() ? JsonToText(JobFileDocument(spec)) : key);
+      ShortHashOf(key.empty() ? JsonToText(JobFileDocument(stored)) : key);
   ApplyPlan plan;
   plan.spec = spec;
   plan.spec.labels[kAppliedLabel] = fingerprint;
@@ -40,7 +43,8 @@ absl::StatusOr<ApplyPlan> TryToPlan(JobClient& client, JobSpec spec, const std::
 
   JobSpec known = FromProto(job->spec());
   const auto label = known.labels.extract(kAppliedLabel);
-  if ((!label.empty() && label.mapped() == fingerprint) || (key.empty() && known == spec))
+  TakeCredentials(known.script);  // An earlier release has stored them.
+  if ((!label.empty() && label.mapped() == fingerprint) || (key.empty() && known == stored))
     plan.existing = *job;
   if (plan.existing.has_value() || IsFinal(job->state())) return plan;
 

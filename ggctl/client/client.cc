@@ -10,6 +10,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <limits>
+#include <map>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -19,6 +20,7 @@
 #include "absl/time/clock.h"
 #include "core/status.h"
 #include "core/utf8.h"
+#include "ggctl/client/job_credentials.h"
 #include "gossipgrad/v1/file_service.grpc.pb.h"
 #include "gossipgrad/v1/join_service.grpc.pb.h"
 #include "platform/host.h"
@@ -288,13 +290,17 @@ absl::StatusOr<std::string> JobClient::CreateToken(const std::string& role, absl
   return response.token();
 }
 
-absl::StatusOr<v1::Job> JobClient::Submit(const JobSpec& spec, const std::string& request_id,
+absl::StatusOr<v1::Job> JobClient::Submit(const JobSpec& job, const std::string& request_id,
                                           bool validate_only) {
+  JobSpec spec = job;
+  const std::map<std::string, std::string> credentials = TakeCredentials(spec.script);
   v1::SubmitJobRequest request;
   *request.mutable_spec() = ToProto(spec);
   request.set_request_id(request_id);
   for (const std::string& name : spec.script.secrets) {
-    const char* const value = std::getenv(name.c_str());
+    const auto taken = credentials.find(name);
+    const char* const value =
+        taken != credentials.end() ? taken->second.c_str() : std::getenv(name.c_str());
     if (value == nullptr || *value == '\0')
       return absl::InvalidArgumentError(
           absl::StrCat("the secret ", name, " is empty or not set here: export it first"));

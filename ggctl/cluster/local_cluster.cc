@@ -217,6 +217,7 @@ absl::Status LocalCluster::StartWorkers() {
       // The script inherits the environment, so the user's OpenMP settings stay.
       argv.insert(argv.end(), {"--allow-scripts", "--log-format", "json", "--grace-seconds",
                                absl::StrCat(absl::ToInt64Seconds(kScriptInterruptGrace))});
+      argv.emplace_back("--no-hide-keys");  // The script is the user's own, and so are the keys.
       argv.insert(argv.end(), {"--topology", absl::StrCat("local-rank=", i)});
       environment = {absl::StrCat("GOSSIPGRAD_LOCAL_RANK=", i)};
     } else {

@@ -19,8 +19,8 @@ spec:
 """
 
 
-def images(count, height=6, width=6, magic=0x803, claimed=None):
-    body = bytes((i * 7) % 256 for i in range(count * height * width))
+def images(count, height=6, width=6, magic=0x803, claimed=None, first=0):
+    body = bytes((first + i * 7) % 256 for i in range(count * height * width))
     return struct.pack(">IIII", magic, count if claimed is None else claimed, height, width) + body
 
 
@@ -32,7 +32,7 @@ def labels(count, magic=0x801, claimed=None, value=None):
 class BadData(ClusterTest):
     def write(self, **replace):
         files = {"train-images-idx3-ubyte": images(64), "train-labels-idx1-ubyte": labels(64),
-                 "t10k-images-idx3-ubyte": images(32), "t10k-labels-idx1-ubyte": labels(32)}
+                 "t10k-images-idx3-ubyte": images(32, first=1), "t10k-labels-idx1-ubyte": labels(32)}
         folder = self.folder / "data"
         folder.mkdir(exist_ok=True)
         for name, content in files.items():

@@ -318,6 +318,15 @@ class Checks(LayoutTest):
         shutil.copytree(self.folder / "d/train/bee", self.folder / "d/train/wasp")
         self.expect("d", warning="equal samples have different labels")
 
+    def test_a_job_refuses_a_leak(self):
+        self.images("d/train/{c}/{i}.jpg")
+        shutil.copytree(self.folder / "d/train", self.folder / "d/test")
+        self.ggctl("init", "--data", "d", "--out", "job.yaml")
+        run = ("local", "run", "-f", "job.yaml", "--workers", "1", "--set", "train.epochs=1")
+        refused = self.ggctl(*run, code=2)
+        self.assertIn("which would make the test result too good", " ".join((refused.stdout + refused.stderr).split()))
+        self.ggctl(*run, "--set", "data.path=d/train", "--set", "data.test_path=d/train")
+
     def test_a_leak_in_a_set_that_is_only_sampled(self):
         self.images("d/train/{c}/{i}.jpg", range(6000))
         self.images("d/test/{c}/{i}.jpg", range(300))
@@ -375,7 +384,10 @@ class Checks(LayoutTest):
 
     def test_every_shard_is_used_or_named(self):
         self.shard("part/train-0-of-2.tar")
-        self.expect("part", warning="only 1 of the 2 shards")
+        self.refused("part", "only 1 of the 2 shards.*braces")
+        self.expect("part/train-{0..0}-of-2.tar")
+        self.write("tables/train-00000-of-00002.parquet", "PAR1")
+        self.refused("tables", "only 1 of the 2 shards.*remove -of-N")
         self.shard("d/train/0.tar.gz", mode="w:gz")
         self.shard("d/train/more/0.tgz", key="{c}.{i}", mode="w:gz")
         self.shard("d/val/deep/0.tar", key="a_jpg.rf.{i}")

@@ -122,7 +122,7 @@ class UnderSystemd(DeployTest):
         script = 'for file; do ! [ -r "$file" ] || echo "$file"; done >/var/lib/gossipgrad/worker/$0'
         self.inside("sh", "-ec", 'mount -t tmpfs -o mode=755 tmpfs /usr/local/sbin; cd /usr/local/sbin; printf %s "$1" >gg-sandbox; chmod 755 gg-sandbox; '
                     'echo "$2" >/run/units/gossipgrad-worker.service.d/scripts.conf', "sh", wrapper, settings)
-        for name, flags, readable in (("bare", "", files), ("wrapped", "--script-wrapper /usr/local/sbin/gg-sandbox", files[:1])):
+        for name, flags, readable in (("bare", "", files[::2]), ("wrapped", "--script-wrapper /usr/local/sbin/gg-sandbox", files[:1])):
             self.restart_worker(f"echo 'FLAGS=--threads 1 --allow-scripts {flags}' >> /etc/gossipgrad/worker.env")
             self.run_to_end("nsenter", f"--target={self.systemd}", "--net", "ggctl", "--server", self.server, "submit", "--name", name, "--wait",
                             "--set=script.directory=/var/lib/gossipgrad/worker", "--", "sh", "-c", script, name, *files, check=False)

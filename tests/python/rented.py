@@ -43,6 +43,7 @@ class Machine:
         self.home.mkdir(parents=True)
         self.env = {key: value for key, value in os.environ.items() if not key.startswith(("XDG_", "GGCTL_", "GLOO_"))}
         self.env.update(HOME=HOME, MKL_NUM_THREADS="1")  # all machines share the same cores
+        self.env["GOSSIPGRAD_TRUST_NETWORK"] = "1"  # the switch stands for a private network too
         boot = f"mount --bind {self.disk} /mnt && mount -t tmpfs hidden {cloud.directory} && echo && exec sleep 1d"
         self.processes = [subprocess.Popen([*cloud.on(name), "sh", "-c", boot], stdout=subprocess.PIPE)]
         assert self.processes[0].stdout.readline()

@@ -75,6 +75,7 @@ absl::Status UseJoinToken(const CLI::App& app, std::string text, const std::stri
   if (!flags.tls.empty())
     return absl::InvalidArgumentError("brings its own certificate: omit --tls and GOSSIPGRAD_TLS");
   if (flags.coordinator.empty()) flags.coordinator = flags.join->coordinator;
+  flags.join_file = file;
   flags.join_name = flags.worker_id;
   // A start script may have no HOME, and no supervisor starts the worker again.
   if (flags.cache_folder.empty() && app.count("--cache-dir") == 0)
@@ -191,6 +192,9 @@ absl::StatusOr<WorkerFlags> ParseWorkerFlags(int argc, const char* const* argv) 
       ->allow_extra_args(false);
   app.add_flag("--allow-scripts", flags.allow_scripts,
                "run script jobs: whoever may submit a job can then run any program as this user");
+  app.add_flag("--no-hide-keys", flags.no_hide_keys,
+               "let scripts read this worker's key, so that they can use sudo and mount; implied "
+               "by --script-wrapper");
   app.add_option("--script-wrapper", wrapper,
                  "words to put before the command of every script, such as a sandbox; split at "
                  "white space, without a shell");

@@ -30,11 +30,12 @@ struct WorkerFlags {
   int spare_ports = 0;            // after that one, for further workers of this machine
   bool finds_address = false;     // the user has named no host
   std::optional<JoinToken> join;  // gives `tls` once it is traded
+  std::string join_file;          // where the token is; "" = in no file
   std::string join_name;          // for its certificate; "" = as in machine_name.h
   std::string http_listen = "127.0.0.1:0";
   bool public_metrics = false;  // with `tls`, other machines may read /metrics
-  int threads = 0;      // > 0 after ParseWorkerFlags
-  Placement placement;  // of their CPUs and memory
+  int threads = 0;              // > 0 after ParseWorkerFlags
+  Placement placement;          // of their CPUs and memory
   std::string device = "auto";
   std::string gpu;      // for ChooseGpu; "" = leave the visible GPUs as they are
   int connections = 0;  // for GrpcTransportOptions
@@ -53,6 +54,7 @@ struct WorkerFlags {
   absl::Duration grace = absl::Seconds(25);  // to write a checkpoint when it is told to end
   bool no_handover = false;
   bool allow_scripts = false;
+  bool no_hide_keys = false;  // from scripts
   int script_fd = -1;  // the socket of the script that has started this worker; negative = none
   std::vector<std::string> script_wrapper;  // words before the command of every script
   LogFormat log_format = LogFormat::kText;

@@ -33,6 +33,7 @@
 #include "telemetry/prometheus_sink.h"
 #include "worker/control/agent.h"
 #include "worker/daemon/environment.h"
+#include "worker/daemon/hidden_keys.h"
 #include "worker/daemon/job_hold.h"
 #include "worker/daemon/link_reports.h"
 #include "worker/daemon/log_reader.h"
@@ -135,6 +136,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
       // Without one, its views have pair keys.
       if (auto key = SigningKey::Generate(); key.ok()) signing_key_ = *std::move(key);
     }
+    const HiddenPaths hidden_keys = KeysToHide(flags_, *log_);
     const std::string choices_file = ChoicesFile();
     auto device =
         MakeDevice(flags_.device, {.threads = flags_.threads, .choices_file = choices_file});
@@ -200,7 +202,8 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
                              .transfers = transfers_.get(),
                              .grace = flags_.grace,
                              .has_tls = tls_ != nullptr,
-                             .on_site = std::bind_front(&LinkReports::OnSite, &links_)};
+                             .on_site = std::bind_front(&LinkReports::OnSite, &links_),
+                             .hidden = hidden_keys};
     parts.make_workload = std::bind_front(MakeWorkloadOn, scripts);
     parts.run_ddp = std::bind_front(RunDdpOn, scripts);
     parts.interrupted = [this](const absl::Status& why) {

@@ -7,17 +7,33 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "core/spec/script_rules.h"
 #include "core/status.h"
+#include "platform/credentials.h"
 #include "worker/daemon/script_setup.h"
 #include "worker/daemon/worker_transfers.h"
+#include "worker/data/formats/registry/plausibility.h"
 #include "worker/ddp/ddp_run.h"
+#include "worker/ddp/private_network.h"
 #include "worker/engine/engine.h"
 #include "worker/script/process/attached_script.h"
 #include "worker/script/script_workload.h"
 
 namespace gg {
 namespace {
+
+// A variable that refers to a secret becomes one, so that it stays out of a wrapper's arguments.
+void ResolveSecretReferences(ScriptLaunch& launch) {
+  Variables values;
+  for (const auto& [name, value] : launch.secrets) values[SecretReference(name)] = value;
+  for (std::string& word : launch.spec.command) absl::StrReplaceAll(values, &word);
+  absl::StrReplaceAll(values, &launch.spec.setup);
+  for (auto& [name, value] : launch.spec.env) {
+    if (absl::StrReplaceAll(values, &value) > 0) launch.secrets[name] = value;
+  }
+  for (const auto& [name, value] : launch.secrets) launch.spec.env.erase(name);
+}
 
 // Runs the set-up command, and returns how to start the script.
 absl::StatusOr<ScriptLaunch> PrepareScript(const ScriptHost& host, const JobParts& parts,
@@ -41,7 +57,8 @@ absl::StatusOr<ScriptLaunch> PrepareScript(const ScriptHost& host, const JobPart
             log->Info(line, {{"job", job}, {"stream", std::string(stream)}});
           },
       .worker_signal = host.worker_signal,
-      .grace = host.grace};
+      .grace = host.grace,
+      .hidden = host.hidden};
   for (const std::string& name : spec.script.secrets) {
     if (!secrets.contains(name)) {
       return absl::FailedPreconditionError(
@@ -50,6 +67,7 @@ absl::StatusOr<ScriptLaunch> PrepareScript(const ScriptHost& host, const JobPart
     }
     launch.secrets[name] = secrets.at(name);
   }
+  ResolveSecretReferences(launch);
   const std::string& root = parts.job_directories;
   GG_RETURN_IF_ERROR(
       RunSetup(launch, root.empty() ? "" : absl::StrCat(root, "/", job), may_continue));
@@ -92,6 +110,7 @@ absl::StatusOr<std::unique_ptr<Workload>> MakeEngine(const WorkloadRequest& requ
                                            .float_targets = spec.model.loss != ModelSpec().loss,
                                            .squared_error = spec.model.loss == "mean-squared-error",
                                            .may_continue = request.may_continue}));
+  GG_RETURN_IF_ERROR(RefuseLeak(spec.data, data));
   for (const DataWarning& warning : data.warnings) {
     request.warn(absl::StrCat(warning.field, ": ", warning.message,
                               warning.remedy.empty() ? "" : "; ", warning.remedy));
@@ -158,6 +177,10 @@ absl::Status RunDdpOn(const ScriptHost& host, const DdpRequest& request) {
   ddp.has_own_group = host.attached != nullptr;
   ddp.grace = host.grace;
   ddp.has_tls = host.has_tls;
+  for (const Variables* variables : {&host.environment, &request.spec.script.env}) {
+    if (const auto trust = variables->find(kTrustNetworkVariable); trust != variables->end())
+      ddp.trusts_network = trust->second == "1";
+  }
   ddp.on_site = host.on_site;
   if (host.worker_signal) ddp.worker_signal = host.worker_signal;
   const CheckpointSpec& checkpoint = request.spec.checkpoint;

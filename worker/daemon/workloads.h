@@ -33,6 +33,7 @@ struct ScriptHost {
   absl::Duration grace = absl::ZeroDuration();            // as in ScriptLaunch
   bool has_tls = false;                                   // as in DdpHost
   std::function<void(const std::string&)> on_site = nullptr;  // likewise
+  HiddenPaths hidden = {};                                    // as in ScriptLaunch
 };
 
 // For a worker that runs no scripts.

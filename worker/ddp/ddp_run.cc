@@ -17,6 +17,7 @@
 #include "worker/ddp/ddp_reports.h"
 #include "worker/ddp/lane_relay.h"
 #include "worker/ddp/port_check.h"
+#include "worker/ddp/private_network.h"
 #include "worker/ddp/process_group.h"
 #include "worker/ddp/program_stop.h"
 #include "worker/ddp/relay.h"
@@ -171,6 +172,8 @@ class DdpRun {
     GG_RETURN_IF_ERROR(Enter(std::move(view), job_.assign.rank()));
     GG_ASSIGN_OR_RETURN(AgreedWorld agreed, AgreeOnWorld(here(), host.host, host.processes,
                                                          absl::InfiniteDuration(), may_wait));
+    if (host.has_tls && !host.trusts_network && !host.has_own_group)
+      GG_RETURN_IF_ERROR(CheckPrivateNetwork(agreed.hosts));
     ScriptWorld& world = agreed.world;
     ranks_ = agreed.ranks;
     has_old_members_ = !agreed.keeps_last_save;

@@ -52,6 +52,7 @@ struct DdpHost {
   bool names_interface = false;  // The user has chosen the network for torch's collectives.
   bool has_own_group = false;    // The program runs already, and its ranks have met.
   bool has_tls = false;          // The plain transport encrypts what it sends to other machines.
+  bool trusts_network = false;   // With has_tls, torch may still use public addresses.
   // If set, it takes the name of the site that the program has measured.
   std::function<void(const std::string&)> on_site = nullptr;
 };

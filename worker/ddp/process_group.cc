@@ -40,6 +40,7 @@ absl::StatusOr<AgreedWorld> AgreeOnWorld(const JobView& here, const std::string&
   }
   ScriptWorld world;
   int size = 0;
+  std::vector<std::string> hosts;
   for (Rank rank = 0; rank < std::ssize(all); ++rank) {
     const std::vector<std::string> words = absl::StrSplit(all[rank], ' ');
     if (words.size() != 3 || !absl::SimpleAtoi(words[0], &processes))
@@ -47,6 +48,7 @@ absl::StatusOr<AgreedWorld> AgreeOnWorld(const JobView& here, const std::string&
     if (rank == 0) world.variables = {{"MASTER_PORT", words[1]}, {"MASTER_ADDR", words[2]}};
     if (rank == here.rank) world.first_rank = size;
     size += processes;
+    hosts.push_back(words[2]);
   }
   world.variables["WORLD_SIZE"] = world.variables["ROLE_WORLD_SIZE"] = absl::StrCat(size);
   world.variables["GROUP_RANK"] = absl::StrCat(here.rank);
@@ -66,8 +68,9 @@ absl::StatusOr<AgreedWorld> AgreeOnWorld(const JobView& here, const std::string&
     return std::ranges::all_of(all,
                                [&](const std::string& words) { return words.starts_with(mark); });
   };
-  return AgreedWorld{std::move(world), all_announce("+"), all_announce("+0"), all_announce("+00"),
-                     size};
+  return AgreedWorld{
+      std::move(world), all_announce("+"), all_announce("+0"), all_announce("+00"), size,
+      std::move(hosts)};
 }
 
 }  // namespace gg

@@ -6,6 +6,7 @@
 #define GOSSIPGRAD_WORKER_DDP_PROCESS_GROUP_H_
 
 #include <string>
+#include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "worker/job/job_view.h"
@@ -15,10 +16,11 @@ namespace gg {
 
 struct AgreedWorld {
   ScriptWorld world;
-  bool checks_ports = false;     // All members know port_check.h.
-  bool keeps_last_save = false;  // All members know save_rounds.h.
-  bool judges_together = false;  // All members know save_ledger.h and directory_replay.h.
-  int ranks = 0;                 // The processes of all members.
+  bool checks_ports = false;            // All members know port_check.h.
+  bool keeps_last_save = false;         // All members know save_rounds.h.
+  bool judges_together = false;         // All members know save_ledger.h and directory_replay.h.
+  int ranks = 0;                        // The processes of all members.
+  std::vector<std::string> hosts = {};  // Where torch reaches each member, by rank.
 };
 
 // The others reach this worker at `host`, and it starts `processes`. Errors: those of AllGather, or

@@ -3,7 +3,7 @@ gg_library(worker/script
   SRCS script_workload.cc script_stepper.cc round_end.cc
        link/frames.cc link/link_server.cc
        process/attached_script.cc process/launcher.cc process/output.cc process/process.cc
-       process/hung_script.cc process/output_filters.cc process/supervisor.cc
+       process/hidden_paths.cc process/hung_script.cc process/output_filters.cc process/supervisor.cc
        protocol/declaration.cc protocol/logged_numbers.cc protocol/session.cc
        replica/bucketed_allreduce.cc replica/coded_buckets.cc replica/script_codec.cc replica/script_fresh.cc
        replica/script_replica.cc replica/script_signs.cc replica/shared_arena.cc replica/shared_slots.cc

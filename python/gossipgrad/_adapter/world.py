@@ -63,7 +63,8 @@ class World:
     def enter(self, session: Session) -> None:
         self.session, self._worker, self._group = session, session.worker, session.worker.group
         # Containers and namespaces may have one name and different disks.
-        machine = f"{socket.gethostname()} {os.readlink('/proc/self/ns/mnt')} {os.getcwd()}"
+        disks = [(place.st_dev, place.st_ino) for place in map(os.stat, ("/", "."))]
+        machine = f"{socket.gethostname()} {disks}"
         self._own = _Seat(*self._group.gather([uuid.uuid4().hex, self._group.size, machine])[0])
         self.is_entered, self._is_late = True, self.joins
         self._guess_seats()

@@ -2,42 +2,18 @@
 #include "worker/script/process/output_filters.h"
 
 #include <algorithm>
-#include <filesystem>
-#include <system_error>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
+#include "platform/credentials.h"
 
 namespace gg {
 namespace {
 
 constexpr absl::string_view kMaskPrefix = "GOSSIPGRAD_MASK_";
-// A Secret also holds settings such as "prod", and a name alone may mislead.
-constexpr size_t kMinLikelySecretBytes = 8;
-
-bool NamesCredential(absl::string_view variable) {
-  std::string name = "_" + absl::AsciiStrToUpper(variable);
-  name.erase(name.find_last_not_of("_0123456789") + 1);  // HF_TOKEN_2
-  const auto ends_name = [&](absl::string_view ending) { return absl::EndsWith(name, ending); };
-  constexpr absl::string_view kTokenizerEndings[] = {"_BOS_TOKEN", "_EOS_TOKEN", "_PAD_TOKEN",
-                                                     "_UNK_TOKEN"};
-  constexpr absl::string_view kEndings[] = {
-      "TOKEN",       "SECRET",      "PASSWORD",   "PASSWD",      "PASSPHRASE",
-      "_PASS",       "CREDENTIALS", "APIKEY",     "API_KEY",     "ACCESS_KEY",
-      "ACCOUNT_KEY", "PRIVATE_KEY", "SECRET_KEY", "STORAGE_KEY", "CONNECTION_STRING"};
-  return std::ranges::any_of(kEndings, ends_name) &&
-         std::ranges::none_of(kTokenizerEndings, ends_name);
-}
-
-// A key in Base64 may begin with a slash too, so the first directory must exist.
-bool IsLocalPath(absl::string_view value) {
-  if (!absl::StartsWith(value, "/") || absl::StartsWith(value, "//")) return false;
-  std::error_code ignored;
-  return std::filesystem::exists(std::string(value.substr(0, value.find('/', 1))), ignored);
-}
 
 }  // namespace
 
@@ -48,13 +24,9 @@ std::map<std::string, std::string> SecretsOfWorker(
     const bool is_marked = absl::StartsWith(name, kMaskPrefix);
     const bool is_credential = NamesCredential(name);
     if (!is_marked && !is_credential) continue;
-    const absl::string_view value = absl::StripAsciiWhitespace(text);
     const size_t min_bytes =
         is_marked && is_credential ? SecretMask::kMinBytes : kMinLikelySecretBytes;
-    const bool is_boolean =
-        absl::EqualsIgnoreCase(value, "true") || absl::EqualsIgnoreCase(value, "false");
-    if (value.size() >= min_bytes && !is_boolean && !IsLocalPath(value))
-      secrets.emplace(name, text);
+    if (MayBeSecret(text, min_bytes)) secrets.emplace(name, text);
   }
   return secrets;
 }

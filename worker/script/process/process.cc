@@ -108,13 +108,14 @@ std::vector<char*> PointersTo(std::vector<std::string>& texts) {
 }
 
 struct ExecFailure {
-  int in_directory = 0;  // else in exec
+  enum class Step { kHide, kEnterDirectory, kExec } step = Step::kHide;
   int error = 0;
 };
 
 // Between fork and exec, so only async-signal-safe calls. `from[i]` becomes descriptor i.
 [[noreturn]] void BecomeScript(std::array<int, kChildDescriptors> from, const ScriptLaunch& launch,
-                               char** words, std::vector<std::vector<char*>>& environments) {
+                               const PathHider& hider, char** words,
+                               std::vector<std::vector<char*>>& environments) {
   const ScriptSpec& spec = launch.spec;
   const int64_t grace_ms = absl::ToInt64Milliseconds(launch.grace);
   for (int& fd : from) fd = fcntl(fd, F_DUPFD, kChildDescriptors);
@@ -130,8 +131,12 @@ struct ExecFailure {
   sigemptyset(&none);
   sigprocmask(SIG_SETMASK, &none, nullptr);
   ExecFailure failure;
-  failure.in_directory = !spec.directory.empty() && chdir(spec.directory.c_str()) != 0 ? 1 : 0;
-  if (failure.in_directory == 0) {
+  if (!hider.Apply()) {
+    failure.step = ExecFailure::Step::kHide;
+  } else if (!spec.directory.empty() && chdir(spec.directory.c_str()) != 0) {
+    failure.step = ExecFailure::Step::kEnterDirectory;
+  } else {
+    failure.step = ExecFailure::Step::kExec;
     const auto processes = static_cast<int>(environments.size());
     const int rank =
         processes > 1 ? ForkGroup(processes, kChildDescriptors, spec.ddp, grace_ms) : 0;
@@ -333,12 +338,13 @@ absl::StatusOr<std::unique_ptr<ScriptProcess>> StartScript(const ScriptLaunch& l
   }
   CommandLine& line = lines.front();
   std::vector<char*> words = PointersTo(line.words);
+  const PathHider hider(launch.hidden);
   const pid_t pid = fork();
   if (pid < 0) return refused();
   if (pid == 0) {
     BecomeScript({input.get(), out.script.get(), err.script.get(), link.script.get(),
                   report.script.get(), control.script.get()},
-                 launch, words.data(), environments);
+                 launch, hider, words.data(), environments);
   }
   report.script.Close();
   control.script.Close();
@@ -356,8 +362,12 @@ absl::StatusOr<std::unique_ptr<ScriptProcess>> StartScript(const ScriptLaunch& l
                                      launch.sink, SecretMask(masked), launch.on_thread_start),
       std::move(server), launch);
   if (failure.error == 0) return script;
+  if (failure.step == ExecFailure::Step::kHide) {
+    return absl::ResourceExhaustedError(absl::StrCat(
+        "cannot hide the worker's keys from the script: ", std::strerror(failure.error)));
+  }
   const std::string what =
-      failure.in_directory != 0
+      failure.step == ExecFailure::Step::kEnterDirectory
           ? absl::StrCat("spec.script.directory: cannot enter ", launch.spec.directory)
           : absl::StrCat(launch.wrapper.empty() ? "spec.script.command" : "--script-wrapper",
                          ": cannot run ", line.words.front());

@@ -15,6 +15,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "core/spec/job_spec.h"
+#include "worker/script/process/hidden_paths.h"
 #include "worker/script/process/launcher.h"
 #include "worker/script/process/output.h"
 
@@ -67,12 +68,14 @@ struct ScriptLaunch {
   std::optional<ScriptWorld> world = std::nullopt;        // with spec.ddp
   Variables secrets = {};                                 // the values of spec.secrets
   absl::Duration grace = absl::ZeroDuration();  // between the request to stop and the kill
+  HiddenPaths hidden = {};                      // which the script cannot read
 };
 
 // Starts the script in a session of its own, on the calling thread's CPUs. All its descendants are
 // killed when it exits, the result is destroyed or the worker dies. The command may be a
 // launcher: signals then go to the process that has joined (docs/stops.md#sigterm).
-// kInvalidArgument: no such program or directory. kResourceExhausted: the system refuses a process.
+// kInvalidArgument: no such program or directory. kResourceExhausted: the system refuses a process,
+// or to hide the paths.
 absl::StatusOr<std::unique_ptr<ScriptProcess>> StartScript(const ScriptLaunch& launch);
 
 }  // namespace gg

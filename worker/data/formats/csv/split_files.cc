@@ -2,6 +2,7 @@
 #include "worker/data/formats/csv/split_files.h"
 
 #include <filesystem>
+#include <map>
 #include <set>
 #include <utility>
 
@@ -11,6 +12,7 @@
 #include "core/status.h"
 #include "worker/data/formats/listing.h"
 #include "worker/data/formats/name_words.h"
+#include "worker/data/formats/shard_count.h"
 
 namespace gg {
 namespace {
@@ -126,6 +128,16 @@ absl::StatusOr<SheetFiles> PartnersOf(const NamedTables& train) {
   return partners;
 }
 
+absl::StatusOr<SplitFiles> IfComplete(SplitFiles found) {
+  std::map<SplitWord, std::vector<std::string>> shards;
+  for (const SheetFile& file : found.files) {
+    if (file.converted) shards[file.split].push_back(file.path);
+  }
+  for (const auto& [split, paths] : shards)
+    GG_RETURN_IF_ERROR(CheckShardCount(paths, "remove -of-N from the names of these"));
+  return found;
+}
+
 }  // namespace
 
 std::vector<SheetFile> ListTableFiles(const std::string& directory, TableKind kind) {
@@ -163,7 +175,7 @@ absl::StatusOr<SplitFiles> FindSplitFiles(const DataSpec& spec, TableKind kind,
   if (spec.test_path.empty()) {
     GG_ASSIGN_OR_RETURN(const SheetFiles partners, PartnersOf(train));
     absl::c_copy(partners, std::back_inserter(found.files));
-    return found;
+    return IfComplete(std::move(found));
   }
   GG_ASSIGN_OR_RETURN(NamedTables test, TablesAt(spec.test_path, kind, Split::kTest));
   if (found.column.empty()) found.column = test.column;
@@ -171,7 +183,7 @@ absl::StatusOr<SplitFiles> FindSplitFiles(const DataSpec& spec, TableKind kind,
     file.split = SplitWord::kTest;
     found.files.push_back(std::move(file));
   }
-  return found;
+  return IfComplete(std::move(found));
 }
 
 }  // namespace gg

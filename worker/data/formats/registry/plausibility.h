@@ -18,6 +18,10 @@ void CheckClassesAndLabels(OpenedData& data);
 // those of may_continue, and those of Dataset::Read but kDataLoss.
 absl::Status CheckRecords(OpenedData& data, bool remote, const OpenOptions& options);
 
+// For a job, which would report the test result. Naming one path for both splits allows the leak.
+// kInvalidArgument: CheckRecords has found test samples among the training samples.
+absl::Status RefuseLeak(const DataSpec& spec, const OpenedData& data);
+
 }  // namespace gg
 
 #endif  // GOSSIPGRAD_WORKER_DATA_FORMATS_REGISTRY_PLAUSIBILITY_H_

@@ -32,6 +32,8 @@ constexpr double kHarmlessShare = 0.01, kHarmlessShareOfShortRows = 0.5;
 constexpr size_t kShortRowBytes = 256;
 constexpr size_t kMeasuredRecords = 256, kMinMeasuredRecords = 8;
 
+constexpr char kLeakWarning[] = "test samples are also training samples";
+
 struct Probe {
   bool test;
   int64_t index;
@@ -152,7 +154,8 @@ class RecordCheck {
       absl::c_stable_partition(group, [](Probe probe) { return !probe.test; });
       const Probe first = group.front(), last = group.back();
       if (LabelOf(first) != LabelOf(last)) relabelled.emplace_back(first, last);
-      if (first.test != last.test) leaks.emplace_back(first, last);
+      if (first.test != last.test && LabelOf(first) == LabelOf(last))
+        leaks.emplace_back(first, last);
     }
     const size_t bytes = data_.train->record_bytes();
     const double harmless =
@@ -174,12 +177,13 @@ class RecordCheck {
                               LabelName(SetOf(a), LabelOf(a)), ") and ", NameOf(b), " (",
                               LabelName(SetOf(b), LabelOf(b)), ")"),
                  "remove the copies, or correct their labels");
-    } else if (is_many(leaks.size(), compared_[1])) {
-      WarnOfData(data_,
-                 absl::StrCat("test samples are also training samples (at least ", leaks.size(),
-                              " of ", compared_[1], " compared): ", NameOf(leaks[0].second),
-                              " equals ", NameOf(leaks[0].first)),
-                 "remove the copies, or the test result is too good");
+    }
+    if (is_many(leaks.size(), compared_[1])) {
+      WarnOfData(
+          data_,
+          absl::StrCat(kLeakWarning, " (at least ", leaks.size(), " of ", compared_[1],
+                       " compared): ", NameOf(leaks[0].second), " equals ", NameOf(leaks[0].first)),
+          "remove the copies, or the test result is too good");
     }
   }
 
@@ -259,6 +263,17 @@ absl::Status CheckRecords(OpenedData& data, bool remote, const OpenOptions& opti
                                        data.held_out ? options.seed : 0),
                           check));
   for (const auto& [message, remedy] : kept->skipped()) WarnOfData(data, message, remedy);
+  return absl::OkStatus();
+}
+
+absl::Status RefuseLeak(const DataSpec& spec, const OpenedData& data) {
+  if (spec.test_path == spec.path) return absl::OkStatus();
+  for (const DataWarning& warning : data.warnings) {
+    if (!warning.message.starts_with(kLeakWarning)) continue;
+    return absl::InvalidArgumentError(
+        absl::StrCat("spec.data.path: ", warning.message,
+                     "; remove the copies, which would make the test result too good"));
+  }
   return absl::OkStatus();
 }
 

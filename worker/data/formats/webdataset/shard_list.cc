@@ -13,6 +13,7 @@
 #include "core/spec/data_paths.h"
 #include "core/status.h"
 #include "worker/data/formats/found_data.h"
+#include "worker/data/formats/shard_count.h"
 #include "worker/data/formats/webdataset/webdataset.h"
 
 namespace gg {
@@ -151,19 +152,11 @@ ShardList SortIntoSplits(const std::vector<std::string>& shards, bool listed) {
   return list;
 }
 
-// train-00001-of-00004.tar
-void WarnOfMissingShards(ShardList& list) {
-  for (const auto* shards : {&list.train, &list.test, &list.validation}) {
-    if (shards->empty()) continue;
-    const std::string name = Locate(shards->front()).name;
-    const size_t of = name.rfind("-of-");
-    const uint64_t total = of == name.npos ? 0 : std::strtoull(&name[of + 4], nullptr, 10);
-    if (total <= shards->size()) continue;
-    list.warnings.push_back({"spec.data.path",
-                             absl::StrCat("found only ", shards->size(), " of the ", total,
-                                          " shards such as ", shards->front()),
-                             "fetch the others, or name these with braces"});
-  }
+constexpr char kPartOfShardsRemedy[] = "name these with braces";
+
+// For shards that a directory has given.
+absl::Status CheckEvaluatedShards(const ShardList& list) {
+  return CheckShardCount(list.test.empty() ? list.validation : list.test, kPartOfShardsRemedy);
 }
 
 }  // namespace
@@ -173,7 +166,8 @@ absl::StatusOr<ShardList> ListShards(const DataSpec& spec) {
   std::error_code error;
   const bool listed = fs::is_directory(spec.path, error);
   ShardList list = SortIntoSplits(shards, listed);
-  if (listed) WarnOfMissingShards(list);
+  if (listed) GG_RETURN_IF_ERROR(CheckShardCount(list.train, kPartOfShardsRemedy));
+  if (listed && spec.test_path.empty()) GG_RETURN_IF_ERROR(CheckEvaluatedShards(list));
   if (list.train.empty()) {
     list.train = shards;
     list.test.clear();
@@ -197,6 +191,7 @@ absl::StatusOr<ShardList> ListShards(const DataSpec& spec) {
       list.test = std::move(named.test);
       list.validation = std::move(named.validation);
     }
+    GG_RETURN_IF_ERROR(CheckEvaluatedShards(list));
   }
   std::set<fs::path> tested;
   for (const std::string& shard : list.test) tested.insert(fs::path(shard).lexically_normal());
