@@ -93,6 +93,8 @@ spec:
               valueFrom: {configMapKeyRef: {name: gossip-gg-runs, key: coordinator}}
             - name: GG_RUN_TLS
               valueFrom: {configMapKeyRef: {name: gossip-gg-runs, key: tls}}
+            - name: GG_RUN_PUBLIC_METRICS
+              valueFrom: {configMapKeyRef: {name: gossip-gg-runs, key: publicMetrics, optional: true}}
             - name: GG_RUN_NAME
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['batch.kubernetes.io/job-name']"}}
             - name: GG_RUN_NODE
@@ -144,7 +146,7 @@ spec:
               exec gg-worker --coordinator="$GG_RUN_COORDINATOR" $security --job="$GG_RUN_NAME" --worker-id="$GG_RUN_POD" \
                 --listen=0.0.0.0:7080 --advertise-host="$GG_RUN_POD_IP" --http-listen=0.0.0.0:7081 --topology=host="$GG_RUN_NODE" \
                 --cache-dir=/tmp/gossipgrad --log-format=text --threads="$GG_RUN_CPUS" --allow-scripts \
-                --coordinator-timeout-seconds=120 --grace-seconds=110
+                ${GG_RUN_PUBLIC_METRICS:+--public-metrics} --coordinator-timeout-seconds=120 --grace-seconds=110
           image: "registry.example.com/train:1"
           resources:
             requests:
@@ -155,6 +157,8 @@ spec:
               valueFrom: {configMapKeyRef: {name: gossip-gg-runs, key: coordinator}}
             - name: GG_RUN_TLS
               valueFrom: {configMapKeyRef: {name: gossip-gg-runs, key: tls}}
+            - name: GG_RUN_PUBLIC_METRICS
+              valueFrom: {configMapKeyRef: {name: gossip-gg-runs, key: publicMetrics, optional: true}}
             - name: GG_RUN_NAME
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['batch.kubernetes.io/job-name']"}}
             - name: GG_RUN_NODE

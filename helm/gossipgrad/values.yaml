@@ -513,7 +513,7 @@ monitoring:
   # @schema {$ref: optionalNamespace}
   namespace: ""
   scrape:
-    # -- Create a ServiceMonitor for the coordinator and PodMonitors for workers and runs
+    # -- Create a ServiceMonitor for the coordinator and PodMonitors for workers and runs, and open /metrics to whoever reaches their Pods
     enabled: false
     # -- Scrape interval
     # @schema {$ref: seconds}

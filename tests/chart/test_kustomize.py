@@ -74,7 +74,7 @@ def test_all_components_together(tmp_path, monkeypatch):
         assert problems(list(objects.values()), kubernetes) == []
     worker = objects["StatefulSet", "gossipgrad-worker"]
     assert worker["spec"]["replicas"] == 8
-    expected = render_as_base(TOOLS, [f"--values={profile_file('rdma-shared')}", "--set=worker.gpu.enabled=true,worker.replicas=8", *COMPONENTS["tls"]])
+    expected = render_as_base(TOOLS, [f"--values={profile_file('rdma-shared')}", "--set=worker.gpu.enabled=true,worker.replicas=8", *COMPONENTS["tls"], *COMPONENTS["monitoring"]])
     assert in_order(worker["spec"]) == in_order(expected["StatefulSet", "gossipgrad-worker"]["spec"])
 
 

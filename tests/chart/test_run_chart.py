@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 import yaml
-from chart import BIN, HELMS, KUBERNETES, ROOT, RUN_CHART, WITHOUT_TLS, flags_of, helm, objects_of, problems, render
+from chart import BIN, HELMS, KUBERNETES, ROOT, RUN_CHART, WITHOUT_TLS, daemon, flags_of, helm, objects_of, problems, render
 from kubeflow_trainer_api.models import TrainerV1alpha1TrainJob
 
 LENET = (ROOT / "examples/fashion-lenet.yaml").read_text()
@@ -184,6 +184,19 @@ def test_the_worker_has_every_flag_and_gets_each_once():
     assert {"--device=cuda", "--threads=3", "--topology=rack=it's $(HOME)"} <= set(words)
     flags = [word.split("=")[0] for word in words if not word.startswith("--topology")]
     assert sorted(flags) == sorted(set(flags) & flags_of("gg-worker"))
+
+
+@pytest.mark.parametrize(("profile", "is_public"), [("tls-secret", False), ("monitoring", True)])
+def test_metrics_are_public_only_with_monitoring(profile, is_public):
+    cluster = render(profile)
+    (published,) = [item["data"] for item in cluster if item["metadata"]["name"] == "train-gg-runs"]
+    container = container_of(job_of(SCRIPT))
+    keys = {item["name"]: item.get("valueFrom", {}).get("configMapKeyRef", {}).get("key") for item in container["env"]}
+    env = {name: published[key] for name, key in keys.items() if key in published}
+    arguments = expand(container["command"][2]).split("exec gg-worker")[1]
+    of_run = subprocess.check_output(["/bin/sh", "-c", f"echo {arguments}"], env=env, text=True).split()
+    for words in of_run, daemon(cluster, "coordinator")["args"], daemon(cluster, "worker")["args"]:
+        assert ("--public-metrics" in words) == is_public
 
 
 def test_a_run_finds_the_secrets_of_cert_manager_and_stays_out_of_the_pool():

@@ -85,6 +85,10 @@ volumeMounts:
 - name: {{ $name }}
   valueFrom: {configMapKeyRef: {name: {{ include "run.clusterConfigMap" $ }}, key: {{ $key }}}}
 {{- end }}
+{{- if not (include "run.oneContainer" . | fromJson) }}
+- name: GG_RUN_PUBLIC_METRICS
+  valueFrom: {configMapKeyRef: {name: {{ include "run.clusterConfigMap" . }}, key: publicMetrics, optional: true}}
+{{- end }}
 {{- range $name, $path := dict
       "GG_RUN_NAME" "metadata.labels['batch.kubernetes.io/job-name']"
       "GG_RUN_UID" "metadata.labels['batch.kubernetes.io/controller-uid']"

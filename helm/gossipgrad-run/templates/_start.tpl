@@ -52,7 +52,7 @@ exec gg-worker --coordinator="$GG_RUN_COORDINATOR" $security --job="$GG_RUN_NAME
   '{{ replace "'" "'\\''" . | replace "$" "$$" }}' \
   {{- end }}
   {{ range $flag, $value := $defaults }}{{ $flag }}={{ $value }} {{ end }}{{ if $training.isScript }}--allow-scripts {{ end }}\
-  --coordinator-timeout-seconds={{ int .Values.coordinatorTimeoutSeconds }} --grace-seconds={{ int .Values.graceSeconds }}
+  ${GG_RUN_PUBLIC_METRICS:+--public-metrics} --coordinator-timeout-seconds={{ int .Values.coordinatorTimeoutSeconds }} --grace-seconds={{ int .Values.graceSeconds }}
 {{- end }}
 
 {{/* Prints the job file. ggctl needs one, even without fields, unless a command follows `--`. */}}

@@ -52,6 +52,9 @@ spec:
         - --log-format={{ $root.Values.log.format }}
         - --log-level={{ $root.Values.log.level }}
         - {{ ternary "--tls=/etc/gossipgrad/tls" "--insecure-network" $tls }}
+        {{- if $root.Values.monitoring.scrape.enabled }}
+        - --public-metrics
+        {{- end }}
         {{- with $values.extraArgs }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

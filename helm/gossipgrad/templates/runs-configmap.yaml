@@ -7,6 +7,9 @@ metadata:
 data:
   coordinator: {{ include "gossipgrad.coordinator.name" . }}:{{ .Values.coordinator.ports.grpc }}
   tls: {{ include "gossipgrad.tls" . | default "false" | quote }}
+  {{- if .Values.monitoring.scrape.enabled }}
+  publicMetrics: "true"
+  {{- end }}
   {{- range $role := list "submit" "worker" }}
   {{- with include "gossipgrad.tlsSecret" (list $ $role) }}
   {{ $role }}Secret: {{ quote . }}
