@@ -119,10 +119,11 @@ class UnderSystemd(DeployTest):
         guide = (ROOT / "docs/security.md").read_text()
         wrapper, settings = (re.search(rf"```{kind}\n(.*?)```", guide, re.DOTALL)[1] for kind in ("sh", "ini"))
         files = ["/etc/passwd", "/etc/gossipgrad/tls/worker/tls.key", "/etc/gossipgrad/tls/coordinator/tls.key"]
-        script = 'for file; do ! [ -r "$file" ] || echo "$file"; done >/var/lib/gossipgrad/worker/$0'
+        script = 'for file; do ! grep -qs . "$file" || echo "$file"; done >/var/lib/gossipgrad/worker/$0'
         self.inside("sh", "-ec", 'mount -t tmpfs -o mode=755 tmpfs /usr/local/sbin; cd /usr/local/sbin; printf %s "$1" >gg-sandbox; chmod 755 gg-sandbox; '
                     'echo "$2" >/run/units/gossipgrad-worker.service.d/scripts.conf', "sh", wrapper, settings)
-        for name, flags, readable in (("bare", "", files[::2]), ("wrapped", "--script-wrapper /usr/local/sbin/gg-sandbox", files[:1])):
+        for name, flags, readable in (("bare", "--no-hide-keys", files), ("default", "", files[:1]),
+                                      ("wrapped", "--script-wrapper /usr/local/sbin/gg-sandbox", files[:1])):
             self.restart_worker(f"echo 'FLAGS=--threads 1 --allow-scripts {flags}' >> /etc/gossipgrad/worker.env")
             self.run_to_end("nsenter", f"--target={self.systemd}", "--net", "ggctl", "--server", self.server, "submit", "--name", name, "--wait",
                             "--set=script.directory=/var/lib/gossipgrad/worker", "--", "sh", "-c", script, name, *files, check=False)
