@@ -7,6 +7,7 @@
 
 #include <atomic>
 #include <cstdlib>
+#include <ranges>
 #include <set>
 
 #include "core/status.h"
@@ -30,7 +31,8 @@ std::set<std::string> HashesIn(const HashedFiles& files) {
 std::filesystem::path SourceOfPath(const std::filesystem::path& root,
                                    const std::map<std::string, std::filesystem::path>& other_roots,
                                    const std::string& path) {
-  for (const auto& [name, other] : other_roots) {
+  // Of two names that begin the path, the longer one counts.
+  for (const auto& [name, other] : std::views::reverse(other_roots)) {
     if (path.starts_with(name)) return other / path.substr(name.size());
   }
   return root / path;

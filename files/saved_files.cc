@@ -18,17 +18,6 @@ namespace fs = std::filesystem;
 // Settings and tokenizers are often saved before the training, and are smaller than data.
 constexpr uint64_t kMaxEarlyFileBytes = 1 << 20;
 
-bool IsCacheDirectory(const fs::path& directory) {
-  const std::vector<std::string> words =
-      absl::StrSplit(absl::AsciiStrToLower(directory.filename().string()), absl::ByAnyChar("_-. "));
-  const auto names_cache = [](const std::string& word) {
-    return word == "cache" || word == "cached" || word == "pycache";
-  };
-  std::error_code none;
-  return std::ranges::any_of(words, names_cache) || fs::exists(directory / "CACHEDIR.TAG", none) ||
-         fs::exists(directory / "pyvenv.cfg", none);
-}
-
 // `directory` is relative to `root`, and is "" or ends in "/".
 void AddSavedFiles(const fs::path& root, const std::string& directory, const SavedFilesRule& rule,
                    FileTree& tree) {
@@ -60,6 +49,17 @@ void AddSavedFiles(const fs::path& root, const std::string& directory, const Sav
 }
 
 }  // namespace
+
+bool IsCacheDirectory(const fs::path& directory) {
+  const std::vector<std::string> words =
+      absl::StrSplit(absl::AsciiStrToLower(directory.filename().string()), absl::ByAnyChar("_-. "));
+  const auto names_cache = [](const std::string& word) {
+    return word == "cache" || word == "cached" || word == "pycache";
+  };
+  std::error_code none;
+  return std::ranges::any_of(words, names_cache) || fs::exists(directory / "CACHEDIR.TAG", none) ||
+         fs::exists(directory / "pyvenv.cfg", none);
+}
 
 FileTree ListSavedFiles(const fs::path& root, const SavedFilesRule& rule) {
   FileTree tree;

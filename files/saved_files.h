@@ -24,6 +24,9 @@ struct SavedFilesRule {
   std::set<std::string> skipped = {};  // The worker writes these files and directories.
 };
 
+// Returns whether the directory's name or contents mark it as a cache or a Python environment.
+bool IsCacheDirectory(const std::filesystem::path& directory);
+
 // Lists the saved files and links below `root`, with the directories that they lie in.
 FileTree ListSavedFiles(const std::filesystem::path& root, const SavedFilesRule& rule);
 

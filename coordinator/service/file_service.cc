@@ -75,17 +75,18 @@ absl::StatusOr<JobFileFacts> FileFactsOf(CoordinatorLoop& loop, const std::strin
         const bool has_heir = std::ranges::any_of(state.jobs, [&](const auto& other) {
           return !IsFinal(other.second.state) && other.second.spec.checkpoint.resume_job == job_id;
         });
-        return JobFileFacts{job->spec.script.archive,
-                            job->spec.checkpoint.resume_job,
-                            IsFinal(job->state) ? job->finished + grace : absl::InfiniteFuture(),
-                            job->state == JobState::kFailed,
-                            std::max(job->first_view, saved_view),
-                            job->state == JobState::kStarting,
-                            has_heir,
-                            job->spec.name,
-                            KeptCheckpoints(job->spec),
-                            NeededSaves(state, *job),
-                            HiddenSaves(state, *job)};
+        return JobFileFacts{
+            job->spec.script.archive,
+            job->spec.checkpoint.resume_job,
+            IsFinal(job->state) ? job->finished + grace : absl::InfiniteFuture(),
+            job->state == JobState::kFailed,
+            HasRefusedStartFromZero(*job) ? UINT64_MAX : std::max(job->first_view, saved_view),
+            job->state == JobState::kStarting,
+            has_heir,
+            job->spec.name,
+            KeptCheckpoints(job->spec),
+            NeededSaves(state, *job),
+            HiddenSaves(state, *job)};
       });
 }
 

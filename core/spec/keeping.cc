@@ -17,6 +17,16 @@ bool HasWholeReplicas(const ExchangeSpec& exchange) {
   return !algorithm.splits_layers && !algorithm.shards_optimizer;
 }
 
+// Elsewhere than in an uploaded directory, its files could not be told from those of others.
+void KeepProgramsFiles(const FieldPaths& written, JobSpec* spec) {
+  if (spec->script.archive.empty()) return;
+  if (spec->model.output.empty() && !written.contains("spec.model.output"))
+    spec->model.output = kWrittenFilesOutput;
+  if (spec->checkpoint.folder.empty() && !written.contains("spec.checkpoint.folder") &&
+      !written.contains("spec.checkpoint.upload"))
+    spec->checkpoint.upload = true;
+}
+
 }  // namespace
 
 bool IsWorkersOwnPath(absl::string_view path) {
@@ -25,7 +35,7 @@ bool IsWorkersOwnPath(absl::string_view path) {
 }
 
 void ApplyKeepingDefaults(const FieldPaths& written, const std::string& directory, JobSpec* spec) {
-  if (spec->script.ddp) return;
+  if (spec->script.ddp) return KeepProgramsFiles(written, spec);
   ModelSpec& model = spec->model;
   if (model.output.empty() && !written.contains("spec.model.output")) {
     // Only ONNX can hold every model that has come as ONNX.

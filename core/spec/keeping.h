@@ -16,11 +16,15 @@ namespace gg {
 // A relative path below this lies in the directory that each worker has for the job.
 inline constexpr char kWorkersOwnDirectory[] = ".gossipgrad";
 
+// As spec.model.output, it stands for all that a DDP program writes in its uploaded directory.
+inline constexpr char kWrittenFilesOutput[] = ".gossipgrad/files";
+
 // Returns whether the path is such a one, of this job or of the job that it restarts.
 bool IsWorkersOwnPath(absl::string_view path);
 
 // Gives the job an output and checkpoints in `directory`, except where `written` has those fields.
-// What goes to kWorkersOwnDirectory is uploaded. A DDP program saves for itself, and gets neither.
+// What goes to kWorkersOwnDirectory is uploaded. A DDP program saves for itself, and what it
+// writes in an uploaded directory serves as both.
 void ApplyKeepingDefaults(const FieldPaths& written, const std::string& directory, JobSpec* spec);
 
 // Takes back what that has put into kWorkersOwnDirectory, for a coordinator that keeps no files.

@@ -77,8 +77,9 @@ void CheckDdpCheckpoints(const JobSpec& spec, std::vector<FieldError>& out) {
       (spec.script.archive.empty() || !IsBelowJobDirectory(checkpoint.folder)))
     return;  // The workers only watch a directory on a shared disk.
   // Without an archive, only the worker knows the program's directory.
-  if (checkpoint.folder.empty() ||
-      (!spec.script.archive.empty() && !IsBelowJobDirectory(checkpoint.folder))) {
+  if (spec.script.archive.empty()
+          ? checkpoint.folder.empty()
+          : !checkpoint.folder.empty() && !IsBelowJobDirectory(checkpoint.folder)) {
     out.push_back(
         {"spec.checkpoint.folder",
          "must name the program's checkpoint directory or file, below the uploaded directory",

@@ -54,6 +54,9 @@ def draw_plan(seed):
         "rotates": rng.random() < 0.5,
         "logs": rng.random() < 0.5,
         "faults": [(step, kind, rng.randrange(workers), rng.random()) for step, kind in faults],
+        # This rank has a passing error in the start after the first fault.
+        "start_error": rng.choice([None, f"fail-before-load-{rng.randrange(workers)}", "fail-after-load-0"]),
+        "names_places": rng.random() < 0.6,
     }
 
 
@@ -62,6 +65,7 @@ class DrawnJob:
         self.team = team
         self.plan = plan
         self.board = team.directory / "board"
+        self.start_error = plan["start_error"]  # until it is ordered
         self.machines = {}  # by worker id
         self.kept = {}  # by start: the step of the last save that the job had reported as kept
 
@@ -89,7 +93,8 @@ class DrawnJob:
             self.add_machine()
         command = [sys.executable, "-S", "drawn.py", self.board]
         flags = ("--ddp", f"--workers={self.plan['workers']}")
-        self.team.submit("run", command, *flags, checkpoint__folder="saves", model__output="out")
+        places = {"checkpoint__folder": "saves", "model__output": "out"} if self.plan["names_places"] else {}
+        self.team.submit("run", command, *flags, **places)
 
     def await_step(self, step):
         """Returns the job's status then, or at its end."""
@@ -110,6 +115,9 @@ class DrawnJob:
 
     def inject(self, step, kind, rank, delay):
         self.await_step(step)
+        if self.start_error:
+            (self.board / self.start_error).touch()
+            self.start_error = None
         time.sleep(0.3 * delay)
         status = wait_for(self.status_with_members, "the job's workers", 120, 0.1)
         if status["state"] in ("Succeeded", "Failed"):
@@ -125,6 +133,12 @@ class DrawnJob:
         shutil.rmtree(self.team.directory / name, ignore_errors=True)
         self.add_machine()
 
+    def has_only_a_torn_save(self, status, writers):
+        """Such a job stops, since only its user may decide to train from step 0."""
+        placed = {line["placed"] for line in self.journal() if "placed" in line}
+        whole = placed.intersection(self.whole_saves(status["restarts"] + 1, writers))
+        return bool(status["checkpoints"]) and not whole
+
     def mistakes(self):
         """Runs the job, and yields what a shared disk would not have allowed."""
         self.submit()
@@ -132,10 +146,11 @@ class DrawnJob:
             self.inject(*fault)
         self.team.ggctl("wait", "run", "--timeout=150s", code=None)
         status = self.team.status("run")
-        if status["state"] != "Succeeded":
-            yield f"the job is {status['state']}: {status['reason']}"
-            return
         writers = self.plan["workers"] if self.plan["is_sharded"] else 1
+        if status["state"] != "Succeeded":
+            if status["state"] != "Failed" or not self.has_only_a_torn_save(status, writers):
+                yield f"the job is {status['state']}: {status['reason']}"
+            return
         for line in (line for line in self.journal() if "resumed" in line):
             reported = max((step for start, step in self.kept.items() if start < line["start"]), default=0)
             kept = max((step for step in self.whole_saves(line["start"], writers) if step <= reported), default=0)
@@ -146,8 +161,9 @@ class DrawnJob:
             if line.get("best") not in (None, [self.plan["best"]] * writers):
                 yield f"the copy of the best save is not whole: {line}"
         self.team.ggctl("model", "pull", "run")
+        out = self.team.directory / ("out" if self.plan["names_places"] else "run-files/out")
         for name, step in ("best", self.plan["best"]), ("final", self.plan["steps"]):
-            found = [int(path.read_bytes()[:8]) for path in self.team.directory.glob(f"out/{name}/*")]
+            found = [int(path.read_bytes()[:8]) for path in out.glob(f"{name}/*")]
             if found != [step] * writers:
                 yield f"the output's {name} has shards of the steps {found}"
 

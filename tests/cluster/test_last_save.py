@@ -58,7 +58,7 @@ class LastSave(ClusterTest):
         self.assertEqual(len(self.team.events("run", "SaveUnconfirmed")), 1)
         self.assertEqual([self.pull(), self.pull("--unconfirmed")], [["10", "10"], ["20", "10"]])
 
-    def test_a_save_that_is_cut_costs_one_start_and_stays(self):
+    def test_a_save_that_is_cut_is_skipped_and_stays(self):
         text = """
             assert START == 0 or Path("saves/optimizer").read_text() != "2"
             load(); train(2); save(10); train_until('{go}')
@@ -127,11 +127,20 @@ class LastSave(ClusterTest):
         (event,) = self.team.events("run", "Stalled")
         self.assertRegex(event, r"run.py:\d+ in read_from_dead_mount")
 
-    def test_a_restart_that_opens_no_checkpoint_is_reported(self):
-        self.submit("train(10); save(10); assert START > 0", "--wait")
+    def test_a_restart_that_ignores_its_save_fails_and_keeps_it(self):
+        text = """
+            signal.signal(signal.SIGTERM, lambda *_: (save(2), sys.exit()))
+            train(10 + 1000 * START); save(10); raise OSError
+            """
+        self.submit(text, "--wait", code=FAILED)
         (event,) = self.team.events("run", "StartedOver")
-        self.assertIn("loaded no checkpoint", event)
+        self.assertIn("has not loaded checkpoint-000001-view-1", event)
+        self.assertEqual(self.pull(), ["10", "10"])
         self.assertEqual(self.team.events("run", "NeverSaved"), [])
+
+    def test_errors_before_the_save_is_opened_do_not_cost_it(self):
+        self.submit("assert START not in (1, 2); load(); train(2); save(10); raise OSError")
+        self.assertEqual(self.resumed(), "['10', '10']")
 
     def test_a_directory_that_is_never_written_is_reported(self):
         self.submit("train(2); save(2)", "--wait", checkpoint__folder="checkpoints")

@@ -22,6 +22,7 @@
 #include "platform/file_lock.h"
 #include "platform/pause.h"
 #include "worker/checkpoint/store.h"
+#include "worker/daemon/job_directory.h"
 #include "worker/daemon/script_setup.h"
 #include "worker/job/job_files.h"
 
@@ -53,10 +54,8 @@ CheckpointId NewestIn(const std::string& directory) {
 
 }  // namespace
 
-absl::Status InstallArchive(const FileClientOptions& options, const std::string& job_directories) {
-  if (job_directories.empty())
-    return absl::PermissionDeniedError("this worker has no writable --job-files or --cache-dir");
-  const fs::path directory = fs::path(job_directories) / options.access.job_id();
+absl::Status InstallArchive(const FileClientOptions& options, const std::string& job_directory) {
+  const fs::path directory = job_directory;
   const fs::path mark = directory / kInstalledMark;
   GG_RETURN_IF_ERROR(platform::MakeFolder(mark.parent_path()));
   // Another worker of this machine may be at it. The job's start timeout ends the wait.
@@ -129,7 +128,7 @@ void CollectJobDirectories(const FileClientOptions& options, const std::string& 
     if (!is_old &&
         !(lacks_room && platform::ReadFile(mark, 1024).value_or("") == options.coordinator))
       continue;
-    const absl::StatusOr<bool> is_deleted = client.HasForgotten(directory.filename());
+    const absl::StatusOr<bool> is_deleted = client.HasForgotten(JobOfDirectory(directory));
     if (!is_deleted.ok()) return;
     if (*is_deleted) fs::remove_all(directory, error);
   }

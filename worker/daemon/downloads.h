@@ -14,7 +14,7 @@
 namespace gg {
 
 // Unpacks the job's archive into its directory, unless an earlier start has done so.
-absl::Status InstallArchive(const FileClientOptions& options, const std::string& job_directories);
+absl::Status InstallArchive(const FileClientOptions& options, const std::string& job_directory);
 
 // For a job without an archive: files that exist at the first call count as part of its input.
 absl::Status MarkJobStart(const std::string& job_directory);

@@ -16,6 +16,8 @@
 #include "files/tree.h"
 #include "platform/file.h"
 #include "worker/daemon/downloads.h"
+#include "worker/daemon/job_directory.h"
+#include "worker/ddp/written_files.h"
 
 namespace gg {
 namespace {
@@ -47,6 +49,12 @@ absl::StatusOr<FileTree> TreeOfOutput(const fs::path& output) {
 }  // namespace
 
 absl::Status CheckOutputIsWritten(const Delivery& delivery) {
+  if (delivery.has_written_files()) {
+    GG_ASSIGN_OR_RETURN(const FileTree written, ListOutput(delivery));
+    return written.empty() && delivery.artifact.shards().empty()
+               ? absl::NotFoundError("the program has written no files")
+               : absl::OkStatus();
+  }
   GG_ASSIGN_OR_RETURN(const FileTree tree, TreeOfOutput(delivery.output));
   const auto is_written = [&](const auto& file) {
     return !file.first.ends_with('/') &&
@@ -82,6 +90,9 @@ absl::Status UploadOutput(const Delivery& delivery, FileClient& client) {
 }
 
 absl::StatusOr<FileTree> ListOutput(const Delivery& delivery) {
+  if (delivery.has_written_files())
+    return WrittenFiles(delivery.output, {.arrived_nanos = InputNanosIn(delivery.output)})
+        .ListOutput();
   if (std::error_code ignored; !fs::is_directory(delivery.output, ignored)) return FileTree();
   return ListTree(delivery.output, "", Links::kFollow);
 }
@@ -118,8 +129,12 @@ std::vector<Delivery> PendingDeliveries(const std::string& job_directories,
       std::vector<std::string> details = absl::StrSplit(lines[1], ' ');
       std::ranges::transform(details, details.begin(), BytesFromHex);
       details.resize(std::max<size_t>(details.size(), 2));
-      Delivery delivery{{}, lines[2], directory, {}, {details.begin() + 2, details.end()}};
-      delivery.access.set_job_id(directory.filename());
+      Delivery delivery{{},
+                        PathAfterMove(directory, lines[2]),
+                        directory,
+                        {},
+                        {details.begin() + 2, details.end()}};
+      delivery.access.set_job_id(JobOfDirectory(directory));
       delivery.access.set_token(details[0]);
       delivery.artifact.set_name(kModelArtifact);
       if (delivery.artifact.MergeFromString(details[1])) pending.push_back(std::move(delivery));

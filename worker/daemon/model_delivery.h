@@ -20,6 +20,9 @@ struct Delivery {
   std::string job_directory;
   Artifact artifact = {};              // The model or a shard, without its job and its files.
   std::set<std::string> skipped = {};  // Other ranks upload these files of the directory.
+
+  // The output is whatever a DDP program has written in the job's directory.
+  bool has_written_files() const { return output == job_directory; }
 };
 
 // kNotFound: the job has not written it.

@@ -8,6 +8,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "core/clock.h"
+#include "core/spec/first_job.h"
 #include "core/spec/keeping.h"
 #include "core/spec/script_rules.h"
 #include "core/status.h"
@@ -15,6 +16,7 @@
 #include "platform/file.h"
 #include "proto/codec/job_spec_codec.h"
 #include "worker/daemon/downloads.h"
+#include "worker/daemon/job_directory.h"
 #include "worker/daemon/output_owners.h"
 #include "worker/job/job_files.h"
 
@@ -80,10 +82,13 @@ absl::Status WorkerTransfers::Begin(const gossipgrad::v1::Assign& assign, const 
     const bool uploads = spec.model.upload && !assign.file_token().empty();
     const bool is_unpacked =
         uploads && (!spec.script.archive.empty() || IsWorkersOwnPath(given.model.output));
-    assignment_.job_directory = absl::StrCat(options_.job_directories, "/", assign.job_id());
+    assignment_.job_directory =
+        absl::StrCat(options_.job_directories, "/", FirstJobOf(spec, assign.job_id()));
     assignment_.output = !uploads                      ? ""
                          : FillsOutputDirectory(given) ? output.parent_path()
                                                        : output;
+    if (is_unpacked && spec.script.ddp && given.model.output == kWrittenFilesOutput)
+      assignment_.output = assignment_.job_directory;
     assignment_.owns_output =
         is_unpacked && assignment_.output.starts_with(assignment_.job_directory);
     assignment_.must_deliver = assignment_.owns_output || (uploads && options_.is_rented &&
@@ -130,9 +135,14 @@ absl::Status WorkerTransfers::PrepareDirectory(const JobSpec& spec,
   }
   const std::string& root = options_.job_directories;
   const FileClientOptions client = ClientFor(assignment().access, may_continue);
+  if (root.empty()) {
+    return absl::PermissionDeniedError(
+        "the uploaded directory: this worker has no writable --job-files or --cache-dir");
+  }
+  GG_RETURN_IF_ERROR(ClaimJobDirectory(job_directory, client.access.job_id(), may_continue));
   ForgetDeliveriesIn(job_directory);
   CollectJobDirectories(client, root);
-  GG_RETURN_IF_ERROR(Annotate(InstallArchive(client, root), "the uploaded directory"));
+  GG_RETURN_IF_ERROR(Annotate(InstallArchive(client, job_directory), "the uploaded directory"));
   options_.log->Info("script unpacked",
                      {{"job", client.access.job_id()}, {"directory", spec.script.directory}});
   // A directory for outputs is usually among the ignored ones.
@@ -327,6 +337,8 @@ absl::Status WorkerTransfers::Finish(bool with_model, const MayContinue& may_con
   job.artifact.set_is_final(true);
   // These go first, since a stored model may be pulled at once.
   const absl::Status files = FinishScriptFiles(job, may_continue);
+  // A program may well write nothing, or only to a shared disk.
+  if (with_model && job.has_written_files() && !CheckOutputIsWritten(job).ok()) job.output.clear();
   if ((with_model || job.has_shard()) && !job.output.empty()) {
     const absl::Status written = with_model ? CheckOutputIsWritten(job) : absl::OkStatus();
     const absl::Status status = Annotate(

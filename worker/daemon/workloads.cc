@@ -8,9 +8,13 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "core/spec/first_job.h"
+#include "core/spec/keeping.h"
 #include "core/spec/script_rules.h"
 #include "core/status.h"
 #include "platform/credentials.h"
+#include "worker/daemon/downloads.h"
+#include "worker/daemon/job_directory.h"
 #include "worker/daemon/script_setup.h"
 #include "worker/daemon/worker_transfers.h"
 #include "worker/data/formats/registry/plausibility.h"
@@ -33,6 +37,24 @@ void ResolveSecretReferences(ScriptLaunch& launch) {
     if (absl::StrReplaceAll(values, &value) > 0) launch.secrets[name] = value;
   }
   for (const auto& [name, value] : launch.secrets) launch.spec.env.erase(name);
+}
+
+// Returns "" if the worker has no place for such directories.
+std::string DirectoryOfJob(const JobParts& parts, const JobSpec& spec, const std::string& job) {
+  const std::string& root = parts.job_directories;
+  return root.empty() ? "" : absl::StrCat(root, "/", FirstJobOf(spec, job));
+}
+
+// A checkpoint directory that the job names is no part of them, but a named output is.
+WrittenFiles WrittenFilesOf(const JobSpec& spec, const std::string& root) {
+  const auto below_root = [&](const std::filesystem::path& path) {
+    return path.lexically_relative(root).string();
+  };
+  const std::string output = below_root(spec.model.output);
+  return {root,
+          {.arrived_nanos = InputNanosIn(root),
+           .output = output.empty() || IsWorkersOwnPath(output) ? "" : output + "/",
+           .skipped = {below_root(spec.checkpoint.folder)}}};
 }
 
 // Runs the set-up command, and returns how to start the script.
@@ -68,9 +90,7 @@ absl::StatusOr<ScriptLaunch> PrepareScript(const ScriptHost& host, const JobPart
     launch.secrets[name] = secrets.at(name);
   }
   ResolveSecretReferences(launch);
-  const std::string& root = parts.job_directories;
-  GG_RETURN_IF_ERROR(
-      RunSetup(launch, root.empty() ? "" : absl::StrCat(root, "/", job), may_continue));
+  GG_RETURN_IF_ERROR(RunSetup(launch, DirectoryOfJob(parts, spec, job), may_continue));
   return launch;
 }
 
@@ -183,39 +203,43 @@ absl::Status RunDdpOn(const ScriptHost& host, const DdpRequest& request) {
   }
   ddp.on_site = host.on_site;
   if (host.worker_signal) ddp.worker_signal = host.worker_signal;
-  const CheckpointSpec& checkpoint = request.spec.checkpoint;
+  const JobSpec& spec = request.spec;
+  const CheckpointSpec& checkpoint = spec.checkpoint;
+  const bool is_uploaded = !spec.script.archive.empty();
+  const std::string root =
+      is_uploaded ? DirectoryOfJob(request.parts, spec, assign.job_id()) : spec.script.directory;
+  const Descriptor held = is_uploaded ? HoldJobDirectory(root) : Descriptor();
+  const bool has_written_output =
+      is_uploaded && spec.model.output == absl::StrCat(root, "/", kWrittenFilesOutput);
+  if (has_written_output || (is_uploaded && checkpoint.upload && checkpoint.folder.empty()))
+    ddp.written = WrittenFilesOf(spec, root);
   if (checkpoint.upload) {
-    const std::string& directory = request.spec.script.directory;
-    if (request.spec.script.archive.empty() &&
-        !IsBelowJobDirectory(
-            std::filesystem::path(checkpoint.folder).lexically_relative(directory))) {
+    if (!is_uploaded &&
+        !IsBelowJobDirectory(std::filesystem::path(checkpoint.folder).lexically_relative(root))) {
       return absl::InvalidArgumentError(absl::StrCat(
           "spec.checkpoint.folder: ", checkpoint.folder, " is not below the program's directory, ",
-          directory, "; if all workers share it, set spec.checkpoint.upload to false"));
+          root, "; if all workers share it, set spec.checkpoint.upload to false"));
     }
-    // Checkpoints are moved into it, so it must be on their file system.
-    const std::string scratch =
-        request.spec.script.archive.empty()
-            ? absl::StrCat(directory, "/.gossipgrad/", assign.job_id())
-            : absl::StrCat(request.parts.job_directories, "/", assign.job_id(), "/.gossipgrad");
     ddp.checkpoints = {
         .client = host.transfers->ClientOfJob(),
         .path = checkpoint.folder,
-        .scratch = scratch,
+        // Checkpoints are moved into it, so it must be on their file system.
+        .scratch = absl::StrCat(root, "/.gossipgrad", is_uploaded ? "" : "/" + assign.job_id()),
         .resume_job = checkpoint.resume_job,
-        .root = request.spec.script.archive.empty()
-                    ? directory
-                    : absl::StrCat(request.parts.job_directories, "/", assign.job_id()),
-        .output = assign.keeps_saved_output() ? host.transfers->OutputToDeliver() : ""};
+        .root = root,
+        .output = assign.keeps_saved_output() && !ddp.written.has_value()
+                      ? host.transfers->OutputToDeliver()
+                      : "",
+        .written = ddp.written};
   } else if (!checkpoint.folder.empty()) {
     std::error_code ignored;
     std::filesystem::path path = std::filesystem::weakly_canonical(checkpoint.folder, ignored);
     ddp.checkpoints.emplace().path = path.has_filename() ? path : path.parent_path();
   }
   if (host.transfers != nullptr) {
-    const bool is_in_checkpoint =
-        checkpoint.upload && (request.spec.model.output + "/").starts_with(checkpoint.folder + "/");
-    if (!is_in_checkpoint)
+    const bool is_in_folder = !checkpoint.folder.empty() &&
+                              (spec.model.output + "/").starts_with(checkpoint.folder + "/");
+    if (!checkpoint.upload || !(is_in_folder || has_written_output))
       ddp.salvage_output = std::bind_front(&WorkerTransfers::SalvageOutput, host.transfers);
     ddp.divide_output = std::bind_front(&WorkerTransfers::DivideOutput, host.transfers);
     ddp.on_start = std::bind_front(&WorkerTransfers::MarkProgramStart, host.transfers);

@@ -17,8 +17,9 @@ namespace {
 
 constexpr absl::Duration kLookInterval = absl::Milliseconds(50);
 constexpr absl::Duration kMaxLookInterval = absl::Seconds(2);
-constexpr int kPausePerLook = 100;  // Times what a listing has taken.
-constexpr int kFreshLooks = 3;      // After so many, the other members' bits are fresh too.
+constexpr int kPausePerLook = 100;    // Times what a listing has taken.
+constexpr int kMinPausePerLook = 20;  // The job's directory may hold a large data set.
+constexpr int kFreshLooks = 3;        // After so many, the other members' bits are fresh too.
 constexpr absl::Duration kUploadRetry = absl::Seconds(20);
 constexpr int kPausePerCapture = 5;  // After a failed upload, times what its copy has taken.
 constexpr absl::Duration kMemberSilence = absl::Seconds(10);  // Once the job is stopping.
@@ -74,14 +75,16 @@ absl::Status CheckpointKeeper::Restore() {
   // The job may skip its newest saves, but it gives none of their numbers to another.
   const uint64_t newest =
       ParseCheckpointName(job_.assign.newest_checkpoint()).value_or(CheckpointId()).number;
-  may_warn_of_no_save_ = newest == 0;
+  may_warn_of_no_save_ = newest == 0 && files_->names_path();
   if (!uploads_) {
     number_ = newest;
     has_restored_ = newest > 0;
+    restored_name_ = job_.assign.newest_checkpoint();
     return absl::OkStatus();
   }
   for (;;) {  // An upload of the last start may end between two members' downloads.
-    GG_ASSIGN_OR_RETURN(const ProgramFiles::Restored restored, files_->Restore());
+    GG_ASSIGN_OR_RETURN(const ProgramFiles::Restored restored,
+                        files_->Restore(here_.view.size() == 1));
     const std::string name = NameOf(restored.id);
     const std::string own = judges_together_ ? absl::StrCat(name, " ", newest) : name;
     GG_ASSIGN_OR_RETURN(const std::vector<std::string> all,
@@ -97,6 +100,7 @@ absl::Status CheckpointKeeper::Restore() {
     if (!are_equal) continue;
     has_restored_ = restored.id.number > 0;
     if (!has_restored_) return absl::OkStatus();
+    restored_name_ = name;
     LearnWriters(restored);
     job_.parts.log->Info("checkpoint restored", {{"job", job_.assign.job_id()}, {"name", name}});
     return absl::OkStatus();
@@ -134,7 +138,12 @@ absl::Status CheckpointKeeper::Start() {
   rotation_ = Rotation(here_.rank == 0, restored_);
   if (judges_together_ && here_.view.size() > 1) replay_.emplace(*files_, here_.rank == 0, whole_);
   if (!uploads_) forms_.Learn(whole_, 1);
-  if (here_.rank == 0 && has_restored_) opens_.emplace(files_->parent(), delivered_);
+  if (has_restored_) {
+    FileTree on_disk;
+    for (const auto& [listed, stamp] : delivered_) on_disk[files_->SourceOf(listed)] = stamp;
+    opens_.emplace(on_disk);
+    restored_bytes_ = BytesOf(delivered_);
+  }
   has_started_ = true;
   thread_ = std::thread([this] { Run(); });
   return absl::OkStatus();
@@ -146,8 +155,12 @@ void CheckpointKeeper::DeclareWhole() {
   if (tree.ok()) declared_ = Listing{WithoutLogs(*tree), steps_};
 }
 
-std::optional<bool> CheckpointKeeper::WasLoaded() {
-  return opens_.has_value() ? opens_->WasOpened() : std::nullopt;
+std::optional<Opened> CheckpointKeeper::OpenedOfSave() {
+  return opens_.has_value() ? opens_->Read() : std::nullopt;
+}
+
+std::string CheckpointKeeper::SaveWithWeights(uint64_t parameters) const {
+  return restored_bytes_ >= std::max<uint64_t>(parameters, 1) ? restored_name_ : "";
 }
 
 bool CheckpointKeeper::IsSaving() const {
@@ -177,7 +190,7 @@ void CheckpointKeeper::Look() {
   if (began < next_look_ && !is_stopping && !has_just_ended) return;
 
   const uint64_t steps = steps_;
-  if (replay_.has_value()) replay_->CollectRenames();
+  if (replay_.has_value()) replay_->CollectRenames(steps > 0);
   const absl::StatusOr<FileTree> tree = files_->List();
   if (!tree.ok() && !absl::IsNotFound(tree.status())) WarnOnce(tree.status());
   const FileTree listed = WithoutLogs(tree.value_or(FileTree()));
@@ -219,7 +232,9 @@ void CheckpointKeeper::Look() {
   is_complete_ = is_complete;
   own_bits_ = BitsOf(saved, has_ended, is_complete);
   if (is_stopping) ++looks_since_stop_;
-  next_look_ = began + std::min(kPausePerLook * (RealClock().Now() - began), kMaxLookInterval);
+  const absl::Duration took = RealClock().Now() - began;
+  next_look_ =
+      began + std::max(std::min(kPausePerLook * took, kMaxLookInterval), kMinPausePerLook * took);
 }
 
 uint32_t CheckpointKeeper::BitsOf(const FileTree& saved, bool has_ended, bool is_complete) {
@@ -238,7 +253,7 @@ uint32_t CheckpointKeeper::BitsOf(const FileTree& saved, bool has_ended, bool is
   const auto set = [&bits](uint32_t bit, bool holds) { bits |= holds ? bit : 0; };
   set(SaveBits::kIncomplete, (!is_complete && !(has_ended && !has_saved)) || awaits_retry);
   set(SaveBits::kChanged, is_changed || owes_upload_);
-  set(SaveBits::kSaved, form != SaveForm::kNone);
+  set(SaveBits::kSaved, form != SaveForm::kNone || (has_ended && owes_upload_));
   set(SaveBits::kChangedElsewhere, is_changed && here_.rank > 0);
   set(SaveBits::kWriting, !has_ended && !is_complete && is_unfinished);
   set(SaveBits::kUsual, !is_complete && (form == SaveForm::kUsual || form == SaveForm::kPartial));
@@ -319,8 +334,6 @@ absl::Status CheckpointKeeper::InBackground(const std::function<void()>& task) {
       status = told.status();
       any = told.value_or(any);
     }
-    // A job that has succeeded needs no checkpoint.
-    if ((any & (SaveBits::kRunning | SaveBits::kUnsuccessful)) == 0) is_abandoned_ = true;
     if ((any & SaveBits::kBusy) == 0) return status;
     if (!is_busy) PauseFor(kLookInterval);
   }
@@ -337,6 +350,7 @@ absl::Status CheckpointKeeper::RunWithOthers() {
     const Listing listing = seen_;
     GG_ASSIGN_OR_RETURN(const uint32_t any, Tell(own_bits_));
     const auto has = [any](uint32_t bit) { return (any & bit) != 0; };
+    WarnIfRenamesAreMissed();
     if (has(SaveBits::kRunning)) {
       const bool is_whole = !has(SaveBits::kIncomplete) && !has(SaveBits::kUnsuccessful) &&
                             is_balanced_ && !ledger_.MayLackFirstParts();
@@ -350,15 +364,16 @@ absl::Status CheckpointKeeper::RunWithOthers() {
       continue;
     }
     WarnIfNeverSaved();
-    if (!has(SaveBits::kUnsuccessful)) Remove(RotatedAway(listing.tree));
-    if (!has(SaveBits::kUnsuccessful) || !has(SaveBits::kChanged)) return absl::OkStatus();
+    const bool has_succeeded = !has(SaveBits::kUnsuccessful);
+    if (has_succeeded) Remove(RotatedAway(listing.tree));
+    // A job that succeeds delivers its output anyway.
+    if (!has(SaveBits::kChanged) || (has_succeeded && !has(SaveBits::kSaved)))
+      return absl::OkStatus();
+    const bool may_be_mixed =
+        has(SaveBits::kDoubtful) || SaveBits::LacksParts(any) || !is_balanced_;
     // The save of a single writer must not depend on a machine that is leaving.
     const int parts = others_write_ ? here_.view.size() : 1;
-    if (here_.rank < parts)
-      StoreLast({{},
-                 here_.rank,
-                 parts,
-                 has(SaveBits::kDoubtful) || SaveBits::LacksParts(any) || !is_balanced_});
+    if (here_.rank < parts) StoreLast({{}, here_.rank, parts, may_be_mixed && !has_succeeded});
     return absl::OkStatus();
   }
 }
@@ -484,6 +499,18 @@ void CheckpointKeeper::WarnOnce(const absl::Status& why) {
       job_, IncidentKind::kUpload,
       absl::StrCat("the program's checkpoint is not uploaded, so a restart would not have it: ",
                    why.message()));
+}
+
+// It matters only to a program that saves on several machines.
+void CheckpointKeeper::WarnIfRenamesAreMissed() {
+  if (!replay_.has_value() || !others_write_ || has_warned_of_renames_) return;
+  const absl::Status fault = replay_->fault();
+  if (fault.ok()) return;
+  has_warned_of_renames_ = true;
+  ReportIncident(job_, IncidentKind::kCheckpoint,
+                 absl::StrCat("if rank 0 renames a save's directory, the other machines' shards "
+                              "keep the old name, because ",
+                              fault.message()));
 }
 
 void CheckpointKeeper::WarnIfNeverSaved() {

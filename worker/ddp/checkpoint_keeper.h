@@ -46,8 +46,10 @@ class CheckpointKeeper {
   void SetSteps(uint64_t steps) { steps_ = steps; }
   // The program says that its files are a whole save of the present step.
   void DeclareWhole();
-  // Returns whether the program has opened a file that was there at its start, if that is known.
-  std::optional<bool> WasLoaded();
+  // Returns what the program has opened of the save that was there at its start, if that is known.
+  std::optional<Opened> OpenedOfSave();
+  // Returns the name of that save, or "" if its files are too small for so many parameters.
+  std::string SaveWithWeights(uint64_t parameters) const;
 
   // Returns whether a signal now could tear a save on any machine. The job has been stopped.
   bool IsSaving() const;
@@ -55,7 +57,7 @@ class CheckpointKeeper {
   bool HasUnsavedFiles() const { return (own_bits_ & SaveBits::kChanged) != 0; }
   bool HasFailedMember() const { return (any_bits_ & SaveBits::kUnsuccessful) != 0; }
   // Every member must call it when its program has ended. It waits for the others, and uploads the
-  // last save unless all have succeeded.
+  // last save.
   void Finish(ProgramEnd end, bool has_succeeded);
   // After Finish: returns the files that are only restored ones under another name.
   std::set<std::filesystem::path> InheritedFiles() const;
@@ -97,6 +99,7 @@ class CheckpointKeeper {
                        const absl::StatusOr<LocalFiles>& copy, bool is_unproven = false);
   void WarnOnce(const absl::Status& why);
   void WarnIfNeverSaved();
+  void WarnIfRenamesAreMissed();
 
   const DdpRequest& job_;
   const JobView& here_ = job_.membership.here();
@@ -107,6 +110,8 @@ class CheckpointKeeper {
   const std::function<bool()> is_out_of_time_;
   std::optional<ProgramFiles> files_;
   std::optional<OpenWatch> opens_;
+  std::string restored_name_;
+  uint64_t restored_bytes_ = 0;  // Without logs and the output.
 
   // The job thread sets these.
   std::atomic<uint64_t> steps_ = 0;
@@ -153,6 +158,7 @@ class CheckpointKeeper {
   bool others_write_ = false;    // Machines other than that of rank 0 do.
   bool gave_last_word_ = false;  // The others know that the program has ended here, and still run.
   bool may_warn_of_no_save_ = true;
+  bool has_warned_of_renames_ = false;
   std::set<absl::StatusCode> warned_of_;  // Since the last upload.
 
   std::thread thread_;

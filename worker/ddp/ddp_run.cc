@@ -56,6 +56,13 @@ absl::Duration SecondsIn(const nlohmann::json& keys, const char* key) {
   return absl::Seconds(found != keys.end() && found->is_number() ? found->get<double>() : 0);
 }
 
+// Returns how long a report has waited in the program.
+absl::Duration AgeOf(const nlohmann::json& keys) {
+  if (!keys.contains("time")) return absl::ZeroDuration();
+  return std::max(RealClock().Now() - (absl::UnixEpoch() + SecondsIn(keys, "time")),
+                  absl::ZeroDuration());
+}
+
 // A wrapper may run the program as another user than the worker.
 uid_t UserOfProcess(int pid) {
   std::ifstream status(absl::StrCat("/proc/", pid, "/status"));
@@ -119,8 +126,14 @@ class DdpRun {
     has_failed_ = true;
     const bool may_load = !job_.assign.first_start() || !job_.spec.checkpoint.resume_job.empty();
     const bool has_run = steps_ >= (may_load ? kStepsUntilLoaded : 1);
-    Report(why, cause.value_or(CauseOfProgramEnd(FailureCauseOf(why), why.message())),
-           has_run ? FailurePhase::kTraining : FailurePhase::kStarting);
+    FailureCause blamed = cause.value_or(CauseOfProgramEnd(FailureCauseOf(why), why.message()));
+    if (!has_run && blamed == FailureCause::kProgram && OpenedOfSave() > Opened::kNothing)
+      blamed = FailureCause::kSave;
+    Report(why, blamed, has_run ? FailurePhase::kTraining : FailurePhase::kStarting);
+  }
+
+  std::optional<Opened> OpenedOfSave() {
+    return keeper_.has_value() ? keeper_->OpenedOfSave() : std::nullopt;
   }
 
   void Report(const absl::Status& why, FailureCause cause, FailurePhase phase) {
@@ -138,16 +151,15 @@ class DdpRun {
       job_.orders.WaitForRelease(kSignalSkew);
     // The program may have had the worker's signal too, so its exit status says nothing.
     if (host.worker_signal().number != 0) job_.orders.WaitForRelease(host.grace);
-    if (!served.ok() && !script_->exited_cleanly() && job_.orders.stop().ok()) {
-      // A coordinator of release 0.5 restarts the program only for this code.
-      const bool may_restart =
-          HasCause(served, ErrorCause::kScript) && (steps_ > 0 || !job_.assign.first_start());
-      Fail(may_restart ? WithCause(absl::UnknownError(served.message()), ErrorCause::kScript)
-                       : served);
-    }
+    if (!served.ok() && !script_->exited_cleanly() && job_.orders.stop().ok()) Fail(served);
     const ProgramEnd end = stop_->End();
     const bool has_succeeded = job_.orders.stop().ok();
     if (!has_succeeded) script_.reset();  // This kills what is left of it.
+    // Without a step, nothing tells the program's results from its downloads.
+    if (has_succeeded && host.written.has_value())
+      host.written->MarkFirstStep(absl::InfiniteDuration());
+    // A pause or a resize that waits for the next save must not take the last one for it.
+    if (has_succeeded && keeper_.has_value()) meter_->Completing(phases_);
     if (keeper_.has_value()) keeper_->Finish(end, has_succeeded);
     const absl::Status stopped = job_.orders.stop();
     const bool may_be_last_start = has_failed_ || job_.orders.keeps_state();
@@ -250,6 +262,8 @@ class DdpRun {
   absl::StatusOr<int> Handle(const DdpHost& host, const ScriptFrame& request,
                              nlohmann::json& answer) {
     if (request.op == "next") {
+      if (!has_stepped_ && host.written.has_value())
+        host.written->MarkFirstStep(AgeOf(request.keys));
       if (host.on_site && request.keys.contains("site")) host.on_site(TextIn(request.keys, "site"));
       CountStep(request.keys);
     } else if (request.op == "start") {
@@ -354,9 +368,12 @@ class DdpRun {
     gossipgrad::v1::Origin& origin = *message.mutable_origin();
     origin.set_job_id(job_.assign.job_id());
     origin.set_view(here().view.number);
-    // The files are the better witness, unless the program names its step.
-    std::optional<bool> loaded = keeper_.has_value() ? keeper_->WasLoaded() : std::nullopt;
-    if (first_step_.has_value() || !loaded.has_value()) loaded = says_loaded_;
+    // The files are the better witness, unless the program names its step or has loaded an optimizer.
+    std::optional<bool> loaded = says_loaded_;
+    const std::optional<Opened> opened = OpenedOfSave();
+    if (opened.has_value() && !first_step_.has_value() && loaded != true)
+      loaded = opened == Opened::kLargeFile;
+    if (keeper_.has_value()) origin.set_checkpoint(keeper_->SaveWithWeights(parameters_));
     if (loaded.has_value()) origin.set_loaded(*loaded);
     if (first_step_.has_value()) origin.set_step(*first_step_);
     parts_.send(std::move(message));

@@ -38,8 +38,9 @@ struct DdpHost {
   int processes = 1;
   std::function<absl::StatusOr<std::unique_ptr<ScriptProcess>>(ScriptWorld, const ErrorLineSink&)>
       start;
-  std::optional<ProgramFiles::Options> checkpoints = std::nullopt;  // if the job names them
-  absl::Duration grace = absl::ZeroDuration();                      // as in ScriptLaunch
+  std::optional<ProgramFiles::Options> checkpoints = std::nullopt;  // if the workers watch them
+  std::optional<WrittenFiles> written = std::nullopt;  // if they serve as its saves or its output
+  absl::Duration grace = absl::ZeroDuration();         // as in ScriptLaunch
   std::function<WorkerSignal()> worker_signal = [] { return WorkerSignal(); };  // likewise
   // If set, each member calls it after a failure, with their number, to upload the output that its
   // program has written.

@@ -155,15 +155,18 @@ bool IsBelowRoot(absl::string_view path) {
 
 DirectoryReplay::DirectoryReplay(const ProgramFiles& files, bool is_rank_0,
                                  const FileTree& restored)
-    : files_(files), restored_(restored), settled_(restored) {
-  if (is_rank_0) watch_.emplace(files.root(), files.Tops());
+    : files_(files), is_rank_0_(is_rank_0), restored_(restored), settled_(restored) {
+  CollectRenames(/*has_stepped=*/false);
 }
 
 fs::path DirectoryReplay::Relative(const std::string& listed) const {
   return files_.SourceOf(listed).lexically_relative(files_.root());
 }
 
-void DirectoryReplay::CollectRenames() {
+void DirectoryReplay::CollectRenames(bool has_stepped) {
+  // Until its first step, a program may rename the data that each machine downloads for itself.
+  if (is_rank_0_ && !watch_.has_value() && (files_.names_path() || has_stepped))
+    watch_.emplace(files_.root(), files_.Tops());
   if (watch_.has_value()) std::ranges::move(watch_->Take(), std::back_inserter(renames_));
 }
 
@@ -250,7 +253,7 @@ void DirectoryReplay::NoteInherited(const fs::path& from, const fs::path& to,
 }
 
 void DirectoryReplay::OnSettled(const FileTree& tree) {
-  if (!watch_.has_value()) return;
+  if (!is_rank_0_) return;
   const std::vector<fs::path> renamed = AnnounceRenames();
   if (tree == settled_) return;
   // The samples of files that have just been deleted still count, since a copy may precede that.
@@ -270,7 +273,7 @@ bool DirectoryReplay::Apply(absl::string_view news, const FileTree& earlier) con
   const std::vector<std::string> pieces = absl::StrSplit(news, '\0', absl::SkipEmpty());
   bool has_any = false;
   Renames renames;  // Those in a row may form a rotation.
-  for (size_t at = 1; at < pieces.size() && !watch_.has_value(); ++at) {
+  for (size_t at = 1; at < pieces.size() && !is_rank_0_; ++at) {
     const char sign = pieces[at - 1][0];
     const std::string from = pieces[at - 1].substr(1);
     const std::string to = pieces[at].substr(1);

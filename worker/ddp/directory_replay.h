@@ -29,7 +29,9 @@ class DirectoryReplay {
   DirectoryReplay(const ProgramFiles& files, bool is_rank_0, const FileTree& restored);
 
   // Call it before each listing.
-  void CollectRenames();
+  void CollectRenames(bool has_stepped);
+  // Returns why renames may have been missed.
+  absl::Status fault() const { return watch_.has_value() ? watch_->fault() : absl::OkStatus(); }
   // Takes a listing after which the program has taken a step, or has ended. By then every rank has
   // had its chance to rename or copy its own files.
   void OnSettled(const FileTree& tree);
@@ -58,6 +60,7 @@ class DirectoryReplay {
   std::filesystem::path Relative(const std::string& listed) const;
 
   const ProgramFiles& files_;
+  const bool is_rank_0_;
   const FileTree restored_;
   std::optional<RenameWatch> watch_;  // On rank 0.
   std::vector<RenameWatch::Rename> renames_;

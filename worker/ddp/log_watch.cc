@@ -6,6 +6,7 @@
 #include "absl/strings/match.h"
 #include "files/file_list.h"
 #include "worker/ddp/save_ledger.h"
+#include "worker/ddp/written_files.h"
 
 namespace gg {
 namespace {
@@ -16,6 +17,7 @@ constexpr absl::Duration kTimeOfLogWithoutSteps = absl::Seconds(10);
 // A save in the background also stays open while steps pass.
 constexpr absl::Duration kTimeOfBackgroundSave = absl::Minutes(2);
 constexpr uint64_t kMaxBytesOfNewLog = 16 << 20;
+constexpr uint64_t kMaxBytesOfStatus = 64 << 10;  // Of a file such as progress.json.
 
 bool HasGrown(const FileStamp& before, const FileStamp& after) {
   return after.inode == before.inode && after.bytes > before.bytes;
@@ -62,7 +64,9 @@ void LogWatch::Observe(const FileTree& tree, const PathSet& open, const FileTree
 
     const absl::Duration time = now - activity.began;
     // A file of the checkpoint directory that is replaced in every step may be the save itself.
-    const bool is_like_log = open.contains(path) || activity.has_only_grown || IsSavedOutput(path);
+    const bool is_status = absl::StartsWith(path, kJobFiles) && stamp.bytes <= kMaxBytesOfStatus;
+    const bool is_like_log =
+        open.contains(path) || activity.has_only_grown || IsSavedOutput(path) || is_status;
     const bool has_lasted = steps == 0
                                 ? open.contains(path) && time >= kTimeOfLogWithoutSteps
                                 : steps >= activity.first_step + kStepsOfLog && time >= kTimeOfLog;

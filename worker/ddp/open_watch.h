@@ -5,24 +5,30 @@
 #ifndef GOSSIPGRAD_WORKER_DDP_OPEN_WATCH_H_
 #define GOSSIPGRAD_WORKER_DDP_OPEN_WATCH_H_
 
-#include <filesystem>
+#include <cstdint>
 #include <optional>
+#include <set>
 
 #include "core/descriptor.h"
 #include "files/tree.h"
 
 namespace gg {
 
+// A program may read the settings in its save, and still load no weights.
+enum class Opened : uint8_t { kNothing, kSmallFile, kLargeFile };
+
 class OpenWatch {
  public:
-  // The paths of `files` are relative to `parent`.
-  OpenWatch(const std::filesystem::path& parent, const FileTree& files);
+  // The paths of `files` are those on the disk.
+  explicit OpenWatch(const FileTree& files);
 
-  // Returns nothing if the system has refused to watch them. Call it once.
-  std::optional<bool> WasOpened();
+  // Returns the most that has been opened so far, or nothing if the system has refused to watch.
+  std::optional<Opened> Read();
 
  private:
   Descriptor events_;
+  std::set<int> large_;  // Watch descriptors.
+  Opened opened_ = Opened::kNothing;
 };
 
 }  // namespace gg

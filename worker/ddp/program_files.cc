@@ -54,6 +54,10 @@ absl::Status MoveInto(const fs::path& from, const fs::path& to) {
   return std::rename(from.c_str(), to.c_str()) == 0 ? absl::OkStatus() : FileError("write", to);
 }
 
+bool HasWrittenFiles(const fs::path& top) {
+  return top.filename().string() + "/" == kJobFiles;
+}
+
 absl::Status ArchiveCopy(const fs::path& parent, const FileTree& tree, const fs::path& archive) {
   return platform::FillFile(archive, 0600, [&](platform::AppendToFile append) {
     return StreamArchive(parent, PathsOf(tree), ArchiveKind::kCopy, append);
@@ -69,6 +73,7 @@ fs::path ProgramFiles::SourceOf(const std::string& listed) const {
 }
 
 std::vector<fs::path> ProgramFiles::Tops() const {
+  if (!names_path()) return {fs::path()};
   std::vector<fs::path> tops = {options_.path.lexically_relative(root())};
   if (!options_.output.empty()) tops.push_back(options_.output.lexically_relative(root()));
   return tops;
@@ -80,7 +85,14 @@ absl::StatusOr<FileTree> ProgramFiles::List() const {
     return absl::FailedPreconditionError(
         "spec.checkpoint.folder is a link: name a real directory; gg-worker --cache-dir chooses "
         "its disk");
-  GG_ASSIGN_OR_RETURN(FileTree tree, ListTree(parent(), options_.path.filename(), Links::kKeep));
+  FileTree tree;
+  if (names_path()) {
+    GG_ASSIGN_OR_RETURN(tree, ListTree(parent(), options_.path.filename(), Links::kKeep));
+  }
+  if (options_.written.has_value()) {
+    for (const auto& [path, stamp] : options_.written->ListSaves())
+      tree[written_prefix_ + path] = stamp;
+  }
   const fs::path& output = options_.output;
   if (output.empty()) return tree;
   GG_ASSIGN_OR_RETURN(const FileTree written,
@@ -100,37 +112,45 @@ absl::StatusOr<std::vector<Artifact>> ProgramFiles::FindNewest(FileClient& clien
   return NewestWholeParts(earlier);
 }
 
-absl::StatusOr<ProgramFiles::Restored> ProgramFiles::Restore() {
-  const fs::path parent = options_.path.parent_path();
-  const fs::path first = options_.scratch / "first-checkpoints";
-  GG_RETURN_IF_ERROR(platform::MakeFolder(options_.scratch));
-  GG_ASSIGN_OR_RETURN(const auto lock, FileLock::Await(first, options_.client.may_continue));
-  GG_RETURN_IF_ERROR(platform::MakeFolder(parent));
+absl::Status ProgramFiles::NoteFirstFiles() const {
+  GG_RETURN_IF_ERROR(platform::MakeFolder(parent()));
   std::error_code ignored;
-  if (FileSystemOf(fs::is_directory(options_.path, ignored) ? options_.path : parent) !=
+  if (FileSystemOf(fs::is_directory(options_.path, ignored) ? options_.path : parent()) !=
       FileSystemOf(options_.scratch)) {
     return absl::FailedPreconditionError(absl::StrCat(
         options_.path.string(),
         " is on a volume of its own: if all workers share it, remove spec.checkpoint.folder, since "
         "the program then finds its checkpoints by itself"));
   }
-  if (!fs::exists(first, ignored)) {
+  if (!fs::exists(first_, ignored)) {
     GG_ASSIGN_OR_RETURN(const FileTree listed, List());
-    GG_RETURN_IF_ERROR(ArchiveCopy(parent, WithoutOutput(listed), first));
+    GG_RETURN_IF_ERROR(ArchiveCopy(parent(), WithoutOutput(listed), first_));
   }
   const fs::path& output = options_.output;
-  if (!output.empty() && !fs::exists(first_output_, ignored)) {
-    GG_ASSIGN_OR_RETURN(const FileTree tree,
-                        ListTree(output.parent_path(), output.filename(), Links::kKeep));
-    GG_RETURN_IF_ERROR(ArchiveCopy(output.parent_path(), tree, first_output_));
-  }
+  if (output.empty() || fs::exists(first_output_, ignored)) return absl::OkStatus();
+  GG_ASSIGN_OR_RETURN(const FileTree tree,
+                      ListTree(output.parent_path(), output.filename(), Links::kKeep));
+  return ArchiveCopy(output.parent_path(), tree, first_output_);
+}
+
+absl::StatusOr<ProgramFiles::Restored> ProgramFiles::Restore(bool is_alone) {
+  GG_RETURN_IF_ERROR(platform::MakeFolder(options_.scratch));
+  GG_ASSIGN_OR_RETURN(const auto lock, FileLock::Await(first_, options_.client.may_continue));
+  if (names_path()) GG_RETURN_IF_ERROR(NoteFirstFiles());
   FileClient client(options_.client);
   GG_ASSIGN_OR_RETURN(const std::vector<Artifact> parts, FindNewest(client));
+  if (options_.written.has_value()) {
+    // The coordinator may have had no room for the saves that this disk has.
+    const bool keeps = parts.empty() && is_alone && !names_path();
+    GG_RETURN_IF_ERROR(keeps ? options_.written->KeepInPlace()
+                             : options_.written->SetAside(replaced_written_));
+  }
   if (!parts.empty()) return Fetch(client, parts);
+  if (!names_path()) return Restored();
   GG_RETURN_IF_ERROR(ResetOutput());
   GG_RETURN_IF_ERROR(MoveAside(options_.path, replaced_));
-  GG_RETURN_IF_ERROR(platform::MakeFolder(parent));
-  GG_RETURN_IF_ERROR(UnpackArchive(first, parent, ArchiveKind::kCopy));
+  GG_RETURN_IF_ERROR(platform::MakeFolder(parent()));
+  GG_RETURN_IF_ERROR(UnpackArchive(first_, parent(), ArchiveKind::kCopy));
   return Restored();
 }
 
@@ -143,8 +163,18 @@ absl::Status ProgramFiles::ResetOutput() const {
   return UnpackArchive(first_output_, output.parent_path(), ArchiveKind::kCopy);
 }
 
+absl::Status ProgramFiles::PlaceWritten(const fs::path& directory) const {
+  GG_ASSIGN_OR_RETURN(const FileTree tree, ListTree(directory, "", Links::kKeep));
+  if (options_.written.has_value()) GG_RETURN_IF_ERROR(options_.written->Adopt(tree, ""));
+  for (const auto& [path, stamp] : tree) {
+    if (!path.empty() && !path.ends_with('/'))
+      GG_RETURN_IF_ERROR(MoveInto(directory / path, root() / path));
+  }
+  return absl::OkStatus();
+}
+
 absl::Status ProgramFiles::Place(const fs::path& built) const {
-  GG_RETURN_IF_ERROR(MoveAside(options_.path, replaced_));
+  if (names_path()) GG_RETURN_IF_ERROR(MoveAside(options_.path, replaced_));
   // An earlier job may have given both other names. The checkpoints may lie within the output.
   const fs::path saved_output = built / std::string(kSavedOutput);
   if (ChildrenOf(saved_output).empty()) {
@@ -153,14 +183,22 @@ absl::Status ProgramFiles::Place(const fs::path& built) const {
     fs::remove_all(options_.path, ignored);  // The first output may have held it.
   }
   for (const fs::path& top : ChildrenOf(saved_output)) {
-    if (options_.output.empty()) break;
+    if (HasWrittenFiles(top)) GG_RETURN_IF_ERROR(PlaceWritten(top));
+    if (HasWrittenFiles(top) || options_.output.empty()) continue;
     GG_RETURN_IF_ERROR(MoveAside(options_.output, replaced_output_));
     GG_RETURN_IF_ERROR(MoveInto(top, options_.output));
   }
   std::error_code ignored;
   fs::remove_all(saved_output, ignored);
-  for (const fs::path& top : ChildrenOf(built)) GG_RETURN_IF_ERROR(MoveInto(top, options_.path));
-  return absl::OkStatus();
+  for (const fs::path& top : ChildrenOf(built)) {
+    const fs::path place = names_path() ? options_.path : root() / top.filename();
+    GG_RETURN_IF_ERROR(HasWrittenFiles(top) ? PlaceWritten(top) : MoveInto(top, place));
+  }
+  if (!names_path() || !options_.written.has_value()) return absl::OkStatus();
+  // The output has the checkpoint directory too, even if the program saves no more.
+  GG_ASSIGN_OR_RETURN(const FileTree saves,
+                      ListTree(parent(), options_.path.filename(), Links::kKeep));
+  return options_.written->Adopt(saves, parent().lexically_relative(root()));
 }
 
 absl::StatusOr<ProgramFiles::Restored> ProgramFiles::Fetch(FileClient& client,
@@ -169,11 +207,12 @@ absl::StatusOr<ProgramFiles::Restored> ProgramFiles::Fetch(FileClient& client,
     return Place(built);
   };
   // Every start verifies the files again, so they need not outlast a power cut.
-  const DownloadPlan plan{.staging = options_.scratch / "fetched-checkpoints",
-                          .similar = {options_.path},
-                          .replaces_similar = true,
-                          .is_durable = false,
-                          .lasting = options_.output};
+  DownloadPlan plan{.staging = options_.scratch / "fetched-checkpoints",
+                    .similar = {replaced_written_},
+                    .replaces_similar = true,
+                    .is_durable = false,
+                    .lasting = options_.output};
+  if (names_path()) plan.similar.push_back(options_.path);
   GG_ASSIGN_OR_RETURN(const MergedFiles files, DownloadTree(client, parts, plan, place));
   GG_ASSIGN_OR_RETURN(const FileTree tree, List());
   Restored restored;
@@ -214,6 +253,7 @@ absl::StatusOr<LocalFiles> ProgramFiles::Capture(int rank, const FileTree& tree,
   std::error_code ignored;
   fs::remove_all(replaced_, ignored);
   fs::remove_all(replaced_output_, ignored);
+  fs::remove_all(replaced_written_, ignored);
   HashOptions hashing{.links = Links::kKeep,
                       .stored = stored_,
                       .other_roots = other_roots_,

@@ -17,6 +17,8 @@
 #include <utility>
 #include <vector>
 
+#include "absl/status/status.h"
+#include "absl/strings/string_view.h"
 #include "core/descriptor.h"
 #include "core/sync.h"
 
@@ -27,8 +29,8 @@ bool IsWithin(const std::filesystem::path& path, const std::filesystem::path& to
 
 class RenameWatch {
  public:
-  // All paths but `root` are relative to it. It reports the renames into `tops` and out of them. If
-  // the system refuses to watch, it reports none.
+  // All paths but `root` are relative to it. It reports the renames into `tops` and out of them. The
+  // top "" stands for the root without its caches and data.
   RenameWatch(std::filesystem::path root, std::vector<std::filesystem::path> tops);
   ~RenameWatch();
 
@@ -38,9 +40,12 @@ class RenameWatch {
   };
   // Returns those since the last call, in their order.
   std::vector<Rename> Take();
+  // Returns why it may have missed renames, with the kernel's limit to raise.
+  absl::Status fault() const;
 
  private:
   bool IsInTops(const std::filesystem::path& path) const;
+  void SetFault(absl::string_view what, absl::string_view limit);
   void Watch(const std::filesystem::path& directory, int other_levels);
   void Handle(const inotify_event& event, const char* name);
   void Run();
@@ -53,8 +58,9 @@ class RenameWatch {
   std::map<int, std::filesystem::path> watched_;      // By watch descriptor.
   std::pair<uint32_t, std::filesystem::path> moved_;  // The last source, with its event's cookie.
 
-  Mutex mu_;
+  mutable Mutex mu_;
   std::vector<Rename> renames_ ABSL_GUARDED_BY(mu_);
+  absl::Status fault_ ABSL_GUARDED_BY(mu_);
   std::atomic<bool> is_ending_ = false;
   std::thread thread_;
 };

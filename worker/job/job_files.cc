@@ -10,6 +10,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "core/spec/data_paths.h"
+#include "core/spec/first_job.h"
 #include "core/spec/keeping.h"
 #include "core/spec/script_rules.h"
 #include "core/status.h"
@@ -70,8 +71,8 @@ JobSpec InJobDirectory(JobSpec spec, const std::string& job_directories,
     return spec;
   }
   std::error_code ignored;
-  const fs::path root =
-      is_uploaded ? fs::path(job_directories) / job_id : fs::current_path(ignored);
+  const fs::path root = is_uploaded ? fs::path(job_directories) / FirstJobOf(spec, job_id)
+                                    : fs::current_path(ignored);
   if (FillsOutputDirectory(spec))
     absl::StrAppend(&spec.model.output, "/", kWeightsInOutputDirectory);
   if (spec.script.directory.empty()) spec.script.directory.push_back('.');

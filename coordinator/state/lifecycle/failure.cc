@@ -146,7 +146,7 @@ constexpr FailureRule kDdpRules[] = {
     {FailureCause::kPeer, EndTheJob, DropWorker, DropWorker},
     {FailureCause::kProgram, Script<MoveSetUp>, Script<RetryStart>, Script<RestartProgram>},
     {FailureCause::kProgramPeer, Script<MoveSetUp>, Script<RetryStart>, Script<RestartProgram>},
-    {FailureCause::kSave, TakeEarlierSave, EndTheJob, EndTheJob},
+    {FailureCause::kSave, TakeEarlierSave, Script<RetryLoad>, EndTheJob},
 };
 
 FailureAction ActionFor(const Job& job, const Complaint& failure) {
@@ -163,7 +163,7 @@ Decision JudgeFailure(const ClusterState& state, const Job& job, const Complaint
                       absl::Time now) {
   Decision decision = ActionFor(job, failure)({state, job, failure, now});
   const bool is_innocent = (failure.cause == FailureCause::kPeer && job.view_size > 1) ||
-                           failure.cause == FailureCause::kSave;
+                           (failure.cause == FailureCause::kSave && !Trains(job.state));
   if (!is_innocent)
     decision.events.emplace_back(
         event::FailureCharged{job.members[failure.rank].worker.worker_id, job.id});

@@ -32,8 +32,8 @@ std::string WhyNot(const Job& job) {
   if (job.spec.script.ddp) {
     return HasVisibleSaves(job) || SavesOnNotice(job)
                ? ""
-               : "keeps its own checkpoints, and spec.checkpoint.folder does not name them: cancel "
-                 "it, and submit it again later";
+               : "has made no save that its workers can see: wait for one, or name its place in "
+                 "spec.checkpoint.folder";
   }
   if (spec.folder.empty()) {
     return "writes no checkpoints (spec.checkpoint.folder) to resume from: it can only be "

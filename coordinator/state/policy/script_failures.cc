@@ -48,19 +48,6 @@ bool SavesInVain(const ScriptFailure& f) {
          HasFailedTooOften(f.job, f.job.members[f.loss.rank].worker.worker_id);
 }
 
-Decision RetryWithSameSave(const ScriptFailure& f) {
-  const Job& job = f.job;
-  if (f.may_retry && HasBetterMachines(f.state, job, f.loss.rank) &&
-      MayRestart(job, RestartCause::kMachine))
-    return MoveAway(f, RestartCause::kMachine);
-  if (SavesInVain(f) || HasFailedAtFirstStart(job, f.now)) return EndWith(f);
-  // One rank's failure makes all fail, so only a program that has never run is judged by that.
-  const bool has_run = !job.is_first_start();
-  if (MayMoveAway(f, LeastToStart(job.spec)) && (has_run || !f.is_everywhere))
-    return MoveAway(f, RestartCause::kProgram);
-  return has_run ? LoseFailedWorker(f) : EndWith(f);
-}
-
 }  // namespace
 
 Decision MoveSetUp(const ScriptFailure& failure) {
@@ -84,11 +71,24 @@ Decision ContinueScript(const ScriptFailure& failure) {
 }
 
 Decision RetryStart(const ScriptFailure& failure) {
-  if (!failure.may_retry) return RetryWithSameSave(failure);
+  const Job& job = failure.job;
+  if (failure.may_retry && HasBetterMachines(failure.state, job, failure.loss.rank) &&
+      MayRestart(job, RestartCause::kMachine))
+    return MoveAway(failure, RestartCause::kMachine);
+  if (SavesInVain(failure) || HasFailedAtFirstStart(job, failure.now)) return EndWith(failure);
+  // One rank's failure makes all fail, so only a program that has never run is judged by that.
+  const bool has_run = !job.is_first_start();
+  if (MayMoveAway(failure, LeastToStart(job.spec)) && (has_run || !failure.is_everywhere))
+    return MoveAway(failure, RestartCause::kProgram);
+  return has_run ? LoseFailedWorker(failure) : EndWith(failure);
+}
+
+Decision RetryLoad(const ScriptFailure& failure) {
+  if (!failure.may_retry) return RetryStart(failure);
   SaveVerdict verdict =
       JudgeRestoredSave(failure.state, failure.job, failure.loss, failure.error, failure.now);
   return verdict.restarts ? std::move(verdict.decision)
-                          : Then(verdict.decision, RetryWithSameSave(failure));
+                          : Then(verdict.decision, RetryStart(failure));
 }
 
 Decision RestartProgram(const ScriptFailure& failure) {

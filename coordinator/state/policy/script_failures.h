@@ -31,8 +31,10 @@ using ScriptPolicy = Decision (*)(const ScriptFailure&);
 Decision MoveSetUp(const ScriptFailure& failure);
 // A script that gossips: the others continue, or the job restarts from its checkpoint.
 Decision ContinueScript(const ScriptFailure& failure);
-// A DDP program before its first step: the cause may be its save or its machine.
+// A DDP program before its first step. It has opened no save, so the next start takes the same.
 Decision RetryStart(const ScriptFailure& failure);
+// A DDP program that has opened its save and taken no step: the cause may be that save.
+Decision RetryLoad(const ScriptFailure& failure);
 // A DDP program that has run: all ranks restart, on other machines if there are some.
 Decision RestartProgram(const ScriptFailure& failure);
 

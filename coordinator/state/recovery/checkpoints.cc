@@ -115,6 +115,8 @@ Decision OnUploadFailed(const ClusterState& state, const input::WorkerIncident& 
 Decision OnOrigin(const ClusterState& state, const Job& job, const input::WorkerOrigin& in,
                   absl::Time now) {
   if (job.spec.script.ddp) {
+    if (std::optional<Decision> refused = RefuseStartFromZero(state, job, in, now))
+      return *std::move(refused);
     Decision loaded =
         OnSaveLoaded(state, job, in.loaded == false ? "" : RestoredSave(state, job), now);
     return Then(loaded, OnProgramOrigin(job, in, now));

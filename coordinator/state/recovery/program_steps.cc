@@ -13,8 +13,10 @@ Decision OnProgramOrigin(const Job& job, const input::WorkerOrigin& in, absl::Ti
   const bool starts_over = in.loaded == false;
   const uint64_t reached = job.steps.reached;
   const uint64_t first = in.step.value_or(starts_over ? 0 : job.steps.first);
-  const bool is_known = in.step.has_value() || starts_over || reached == 0 ||
-                        job.spec.checkpoint.upload || !job.checkpoints.empty();
+  // Without a named directory, the program may save to a disk that the workers do not watch.
+  const bool sees_all_saves = job.spec.checkpoint.upload && !job.spec.checkpoint.folder.empty();
+  const bool is_known = in.step.has_value() || starts_over || reached == 0 || sees_all_saves ||
+                        !job.checkpoints.empty();
   event::JobOrigin origin{job.id, now, 0, {}, first, in.step.has_value()};
   if (is_known && job.steps.is_counted)
     origin.lost_steps = std::max<int64_t>(job.progress.lost_steps, 0) +
@@ -28,12 +30,11 @@ Decision OnProgramOrigin(const Job& job, const input::WorkerOrigin& in, absl::Ti
   const bool has_save = std::ranges::any_of(job.checkpoints, is_usable) ||
                         (!job.spec.checkpoint.resume_job.empty() && job.saves.skipped.empty());
   // The placement has warned a job that uploads its saves and has none.
-  if (starts_over && (has_save || (reached > 0 && !job.spec.checkpoint.upload))) {
+  if (starts_over && (has_save || (reached > 0 && !sees_all_saves))) {
     const std::string message =
         absl::StrCat("the program has loaded no checkpoint, and starts over",
                      reached > 0 ? absl::StrCat(" after ", reached, " steps") : "",
-                     ": it must resume when the same command starts again; for Hugging Face's "
-                     "Trainer, set script.env.GOSSIPGRAD_RESUME=1");
+                     ": it must resume when the same command starts again");
     Record(job, {now, true, "StartedOver", message, ""}, &decision);
   }
   return decision;

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
+#include "coordinator/state/lifecycle/job_life.h"
 #include "coordinator/state/lifecycle/orders.h"
 #include "coordinator/state/policy/restarts.h"
 #include "coordinator/state/policy/worker_lost.h"
@@ -17,6 +18,8 @@
 
 namespace gg {
 namespace {
+
+constexpr char kRefusal[] = "the program would train from step 0, since it has not loaded ";
 
 // Returns the checkpoint that `ggctl restart --from-checkpoint` has named, if any.
 std::optional<CheckpointId> ChosenSaveOf(const Job& job) {
@@ -48,6 +51,16 @@ bool HasSavedInThisStart(const Job& job) {
   return !job.checkpoints.empty() && IdOf(job.checkpoints.back().name).view >= job.first_view;
 }
 
+// A save from before the first step has only settings. One that the job no longer lists counts.
+bool HoldsSteps(const ClusterState& state, const Job& job, const std::string& name) {
+  for (const Job* const owner : {&job, FindJobById(state, job.spec.checkpoint.resume_job)}) {
+    if (owner == nullptr) continue;
+    if (const JobCheckpoint* const save = FindCheckpoint(state, *owner, name))
+      return save->step > 0;
+  }
+  return true;
+}
+
 // Paths differ from start to start, as those of saves and of temporary files do.
 std::string WithoutPaths(const std::string& error) {
   std::vector<absl::string_view> words = absl::StrSplit(error, ' ');
@@ -61,16 +74,30 @@ Decision Judged(const Job& job, SaveHistory saves) {
   return decision;
 }
 
+// `usable` has at least two saves.
 Decision Skip(const Job& job, SaveHistory saves, const std::vector<std::string>& usable,
               absl::string_view why, absl::Time now) {
   saves.skipped.insert(usable.front());
   Decision decision = Judged(job, std::move(saves));
   Record(job,
          {now, true, "SaveSkipped",
-          absl::StrCat(usable.front(), " ", why, ", so the next start ",
-                       usable.size() > 1 ? "takes " + usable[1] : "begins without a save",
+          absl::StrCat(usable.front(), " ", why, ", so the next start takes ", usable[1],
                        "; `ggctl checkpoint pull ", job.spec.name, " --checkpoint ", usable.front(),
                        "` still gets what can be read of it"),
+          ""},
+         &decision);
+  return decision;
+}
+
+Decision TakeBack(const Job& job, absl::string_view why, absl::Time now) {
+  SaveHistory saves = job.saves;
+  for (const std::string& name : std::exchange(saves.suspects, {})) {
+    saves.skipped.erase(name);
+    saves.cleared.insert(name);
+  }
+  Decision decision = Judged(job, std::move(saves));
+  Record(job,
+         {now, false, "SaveTakenBack", absl::StrCat(why, ", so the job returns to its newest save"),
           ""},
          &decision);
   return decision;
@@ -143,38 +170,60 @@ Decision OnSaveLoaded(const ClusterState& state, const Job& job, const std::stri
 
 SaveVerdict JudgeRestoredSave(const ClusterState& state, const Job& job, const WorkerLoss& loss,
                               const std::string& error, absl::Time now) {
-  SaveHistory saves = job.saves;
-  if (!saves.suspects.empty() && WithoutPaths(error) == WithoutPaths(saves.error)) {
-    const std::string suspects = absl::StrJoin(saves.suspects, ", ");
-    for (const std::string& name : std::exchange(saves.suspects, {})) {
-      saves.skipped.erase(name);
-      saves.cleared.insert(name);
-    }
-    Decision decision = Judged(job, std::move(saves));
-    Record(job,
-           {now, false, "SaveTakenBack",
-            absl::StrCat("the program fails alike without ", suspects,
-                         ", so the job returns to its newest save"),
-            ""},
-           &decision);
-    return {std::move(decision)};
-  }
   const std::vector<std::string> usable = UsableSaves(state, job);
+  if (usable.empty()) return {};
+  const std::string& restored = usable.front();
+  SaveHistory saves = job.saves;
+  const bool has_failed_on_it = saves.suspects.contains(restored);
+  const bool has_skipped = std::ranges::any_of(
+      saves.suspects, [&](const std::string& name) { return saves.skipped.contains(name); });
+  if (has_skipped && !has_failed_on_it && WithoutPaths(error) == WithoutPaths(saves.error))
+    return {TakeBack(job, "the program fails alike on " + restored, now)};
+
+  const bool has_earlier = usable.size() > 1 && HoldsSteps(state, job, usable[1]);
+  if (has_failed_on_it && !has_earlier)
+    return {TakeBack(job, "the program fails on every save", now)};
   // A program that has never reported a step may have run for hours.
   const bool reports_steps = job.steps.kept > 0 || job.checkpoints.empty();
-  if (usable.empty() || usable.front() == saves.loaded.name ||
-      saves.cleared.contains(usable.front()) ||
-      ParseCheckpointName(usable.front()) == ChosenSaveOf(job) || !reports_steps ||
-      HasSavedInThisStart(job) || !MayRestart(job, RestartCause::kSave))
+  if (!(has_earlier || has_skipped) || restored == saves.loaded.name ||
+      saves.cleared.contains(restored) || ParseCheckpointName(restored) == ChosenSaveOf(job) ||
+      !reports_steps || HasSavedInThisStart(job) || !MayRestart(job, RestartCause::kSave))
     return {};
-  saves.suspects.insert(usable.front());
+  saves.suspects.insert(restored);
   saves.error = error;
+  // The first failure may have a passing cause, so the same save gets a second start.
   Decision decision =
-      Skip(job, std::move(saves), usable,
-           "has never been loaded, and the program has failed before its first step", now);
+      has_failed_on_it
+          ? Skip(job, std::move(saves), usable,
+                 "has never been loaded, and the program has failed twice after opening it", now)
+          : Judged(job, std::move(saves));
   return {Then(decision,
                Restart(state, job, {RestartCause::kSave, DescribeLoss(job, loss), loss.rank}, now)),
           /*restarts=*/true};
+}
+
+std::optional<Decision> RefuseStartFromZero(const ClusterState& state, const Job& job,
+                                            const input::WorkerOrigin& origin, absl::Time now) {
+  const bool ignores_save = !origin.checkpoint.empty() && HoldsSteps(state, job, origin.checkpoint);
+  if ((origin.loaded != false && origin.step != 0) || (!ignores_save && job.saves.skipped.empty()))
+    return std::nullopt;
+  const std::string& name = job.spec.name;
+  Ending ending;
+  ending.failure = absl::StatusCode::kFailedPrecondition;
+  ending.note = "StartedOver";
+  ending.reason = absl::StrCat(
+      kRefusal, ignores_save ? origin.checkpoint : "any of the job's saves",
+      ". The saves stay. If it resumes only with a flag, run `ggctl restart ", name,
+      " --set script.command='...'` with that flag, or for a Trainer with `--set "
+      "script.env.GOSSIPGRAD_RESUME=1`",
+      job.spec.checkpoint.upload
+          ? absl::StrCat("; to start over, run `ggctl restart ", name, " --from-checkpoint none`")
+          : "");
+  return EndJob(state, job, ending, now);
+}
+
+bool HasRefusedStartFromZero(const Job& job) {
+  return job.state == JobState::kFailed && job.reason.starts_with(kRefusal);
 }
 
 std::optional<Decision> SkipCorruptSave(const ClusterState& state, const Job& job,

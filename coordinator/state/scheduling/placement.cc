@@ -265,8 +265,9 @@ Decision Start(const ClusterState& state, const Job& job, const Group& idle, abs
              "the job starts from the beginning: no worker has the model that ", job.saved_by,
              " left with; give workers a persistent volume or set spec.checkpoint.folder"));
   }
-  if (job.spec.script.ddp && job.spec.checkpoint.upload && job.restarts > 0 &&
-      job.checkpoints.empty() && job.uploads.empty() && job.spec.checkpoint.resume_job.empty()) {
+  if (job.spec.script.ddp && job.spec.checkpoint.upload && !job.spec.checkpoint.folder.empty() &&
+      job.restarts > 0 && job.checkpoints.empty() && job.uploads.empty() &&
+      job.spec.checkpoint.resume_job.empty()) {
     note(true, "StartedOver", "the program starts over: none of its saves has been uploaded");
   }
   if (fit.one_group) {

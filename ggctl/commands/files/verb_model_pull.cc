@@ -8,6 +8,7 @@
 #include <vector>
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "core/spec/keeping.h"
 #include "core/spec/script_rules.h"
 #include "core/status.h"
 #include "files/retention.h"
@@ -51,8 +52,9 @@ std::string WhyNoModel(const gossipgrad::v1::Job& job) {
   const auto failure =
       std::find_if(job.events().rbegin(), job.events().rend(),
                    [](const auto& event) { return event.reason() == "UploadFailed"; });
-  return failure != job.events().rend()
-             ? failure->message()
+  if (failure != job.events().rend()) return failure->message();
+  return model.output() == kWrittenFilesOutput
+             ? "its program has written no files in its directory"
              : absl::StrCat("it is in ", model.output(), " on the worker of rank 0");
 }
 
@@ -109,7 +111,9 @@ absl::Status PullModelOf(Session& session, const std::string& name, const std::s
         absl::StrCat(gap, ". See `ggctl logs ", job->spec().name(),
                      " --events` and try again, or take the rest with --incomplete"));
   }
-  const std::filesystem::path own = OwnFilesOf(*model)[0].name();
+  const std::filesystem::path own = spec.model.output == kWrittenFilesOutput
+                                        ? spec.name + "-files"
+                                        : OwnFilesOf(*model)[0].name();
   if (std::error_code none; !path.has_filename() || std::filesystem::is_directory(path, none)) {
     path /= own;
     if (!model->is_directory() && std::filesystem::exists(path, none))

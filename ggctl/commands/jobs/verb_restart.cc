@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "core/spec/first_job.h"
 #include "core/spec/keeping.h"
 #include "core/status.h"
 #include "ggctl/client/delivery.h"
@@ -166,6 +167,12 @@ std::optional<JobSpec> NewSpec(Session& session, const v1::Job& job, const Begin
     if (!beginning.job_id.empty() || source != checkpoint.resume_job || options.from == kLatest)
       checkpoint.resume_from = beginning.folder;
     checkpoint.resume_job = beginning.job_id.empty() ? source : beginning.job_id;
+    // The saves may have the path of the directory in which they were written.
+    if (is_uploaded && !checkpoint.resume_job.empty()) {
+      spec.script.env.try_emplace(kFirstJobVariable, job.id());
+    } else {
+      spec.script.env.erase(kFirstJobVariable);
+    }
   } else if (beginning.folder != checkpoint.resume_from) {
     const bool resumes = !beginning.folder.empty();
     checkpoint.resume_job = resumes && (is_uploaded || checkpoint.upload) ? job.id() : "";

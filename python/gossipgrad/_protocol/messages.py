@@ -76,6 +76,7 @@ class Request(Plan, total=False):
     bits: int
     site: str
     step: int  # also in `saved`
+    time: float
     # start
     loaded: bool
     first_step: int

@@ -107,6 +107,8 @@ def save(step):
         time.sleep(0.3)  # A worker misses a rename in a directory that is only milliseconds old.
     if RANK == 0 and PLAN["method"] == "renamed directory":
         (SAVES / "incoming").rename(place_of(step))
+    if RANK == 0:
+        note(placed=step)
     copy_best(step)
     if RANK == 0 and PLAN["rotates"]:
         shutil.rmtree(SAVES / f"step-{step - 2 * PLAN['interval']}", ignore_errors=True)
@@ -126,7 +128,11 @@ def load():
     return steps[0]
 
 
+if takes_order("fail-before-load"):
+    raise ConnectionError("a gateway time-out")
 first = load()
+if takes_order("fail-after-load"):
+    raise ConnectionError("a gateway time-out")
 saver.request(op="start", first_step=first)
 if PLAN["logs"]:
     SAVES.mkdir(exist_ok=True)

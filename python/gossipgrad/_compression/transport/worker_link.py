@@ -40,6 +40,7 @@ class WorkerLink:
         self._lock = threading.Lock()
         self._hello: Hello | None = None
         self._description: Request = {"op": "describe", "device": device_name(device), "traits": traits.of_program()}
+        self._has_stepped = False
         self._reports: queue.SimpleQueue[Request | threading.Event | None] = queue.SimpleQueue()
         self._reporter = threading.Thread(target=self._send_reports, name="gossipgrad-reports", daemon=True)
         self._reporter.start()
@@ -86,6 +87,9 @@ class WorkerLink:
 
     def report(self, keys: Request) -> None:
         """Sends a request whose answer does not matter. It neither waits nor fails."""
+        if keys["op"] == "next" and not self._has_stepped:
+            self._has_stepped = True
+            keys = {**keys, "time": time.time()}  # Files that are written from now on are no downloads.
         if self._reports.qsize() < _MAX_QUEUED:
             self._reports.put(keys)
 

@@ -94,7 +94,24 @@ class RestartsTest : public testing::Test {
     Raise(0, error);
     Start();
   }
-  void Load(bool loaded) { Feed(input::WorkerOrigin{At(0), About(), "", 0, loaded}); }
+  void FailOnSave(const std::string& error) {
+    input::WorkerFailed failed = {At(0), About(), absl::StatusCode::kFailedPrecondition, error};
+    failed.cause = FailureCause::kSave;
+    failed.phase = FailurePhase::kStarting;
+    Feed(failed);
+    Pass(1);
+    if (!IsFinal(job().state)) Start();
+  }
+  void StartWithSaves(int count) {
+    AddWorkers(1);
+    Submit(1, 1);
+    Start();
+    for (int save = 1; save <= count; ++save) SaveAndUpload(10 * save);
+    FailAndStartAgain("a passing fault");
+  }
+  void Load(bool loaded, const std::string& found = "") {
+    Feed(input::WorkerOrigin{At(0), About(), found, 0, loaded});
+  }
   void Raise(Rank rank, const std::string& error,
              absl::StatusCode code = absl::StatusCode::kUnknown) {
     Feed(input::WorkerFailed{At(rank), About(), code, error, false, /*script_fault=*/true});
@@ -125,35 +142,60 @@ class RestartsTest : public testing::Test {
   uint64_t saves_ = 0;
 };
 
+constexpr char kFirstSave[] = "checkpoint-000001-view-1";
+constexpr char kSecondSave[] = "checkpoint-000002-view-1";
+
+TEST_F(RestartsTest, AStartThatOpensNoSaveSaysNothingAboutIt) {
+  StartWithSaves(2);
+  FailAndStartAgain("a time-out");
+  FailAndStartAgain("a time-out");
+  EXPECT_EQ(RestoredSave(state_, job()), kSecondSave);
+  EXPECT_EQ(job().saves, SaveHistory());
+}
+
 TEST_F(RestartsTest, ASaveIsSkippedOnlyUntilTheProgramFailsAlikeWithoutIt) {
-  AddWorkers(1);
-  Submit(1, 1);
-  Start();
-  SaveAndUpload(10);
-  SaveAndUpload(20);
-  FailAndStartAgain("a passing fault");
-  FailAndStartAgain("cannot fetch /tmp/a");
-  EXPECT_EQ(RestoredSave(state_, job()), "checkpoint-000001-view-1");
+  StartWithSaves(2);
+  FailOnSave("cannot fetch /tmp/a");
+  EXPECT_EQ(RestoredSave(state_, job()), kSecondSave);
+  FailOnSave("cannot fetch /tmp/a");
+  EXPECT_EQ(RestoredSave(state_, job()), kFirstSave);
   EXPECT_EQ(job().futile_restarts, 1);
-  FailAndStartAgain("cannot fetch /tmp/b");
-  EXPECT_EQ(RestoredSave(state_, job()), "checkpoint-000002-view-1");
-  FailAndStartAgain("cannot fetch /tmp/c");
-  EXPECT_EQ(RestoredSave(state_, job()), "checkpoint-000002-view-1");
+  FailOnSave("cannot fetch /tmp/b");
+  EXPECT_EQ(RestoredSave(state_, job()), kSecondSave);
+  FailOnSave("cannot fetch /tmp/c");
+  EXPECT_EQ(RestoredSave(state_, job()), kSecondSave);
   EXPECT_EQ(Events("SaveSkipped").size(), 1u);
 }
 
+TEST_F(RestartsTest, IfNoSaveLoadsTheJobFailsWithTheProgramsErrorAndKeepsThem) {
+  StartWithSaves(3);
+  for (int start = 0; start < 20 && !IsFinal(job().state); ++start) {
+    const std::string restored = RestoredSave(state_, job());
+    ASSERT_NE(restored, "");
+    FailOnSave(restored == kSecondSave  ? "a missing key"
+               : restored == kFirstSave ? "a bad shape"
+                                        : "a cut file");
+  }
+  EXPECT_EQ(job().state, JobState::kFailed);
+  EXPECT_THAT(job().reason, HasSubstr("a cut file"));
+  EXPECT_THAT(HiddenSaves(state_, job()), IsEmpty());
+}
+
+TEST_F(RestartsTest, AProgramThatIgnoresItsSaveEndsTheJob) {
+  StartWithSaves(1);
+  Load(false, kFirstSave);
+  EXPECT_TRUE(HasRefusedStartFromZero(job()));
+  EXPECT_THAT(job().reason, HasSubstr(kFirstSave));
+}
+
 TEST_F(RestartsTest, ASaveThatAStartHasLoadedIsNeverSkippedOrRotatedAway) {
-  AddWorkers(1);
-  Submit(1, 1);
-  Start();
-  SaveAndUpload(10);
-  FailAndStartAgain("a passing fault");
+  StartWithSaves(2);
   Load(true);
-  FailAndStartAgain("another fault");
-  FailAndStartAgain("a third fault");
+  FailOnSave("another fault");
+  FailOnSave("a third fault");
   EXPECT_THAT(Events("SaveSkipped"), IsEmpty());
-  SaveAndUpload(20);
-  EXPECT_THAT(NeededSaves(state_, job()), testing::Contains("checkpoint-000001-view-1"));
+  SaveAndUpload(30);
+  EXPECT_THAT(NeededSaves(state_, job()), testing::Contains(kSecondSave));
 }
 
 TEST_F(RestartsTest, LostMachinesEndOnlyAJobThatNeverAdvances) {
