@@ -15,6 +15,8 @@ constexpr int kLossLeases = 3;
 constexpr absl::Duration kRestartGrace = absl::Seconds(30);
 // Who stands still without a coordinator does not do so for ever.
 constexpr absl::Duration kLongestAbsence = absl::Minutes(10);
+// A hung script must not keep the workers of a cancelled job.
+constexpr absl::Duration kLastStepTimeout = absl::Minutes(1);
 
 }  // namespace
 
@@ -65,6 +67,7 @@ void JobOrders::Stop(const gossipgrad::v1::Stop& stop) {
       absl::CancelledError(stop.reason().empty() ? "stopped by the coordinator" : stop.reason());
   job_->others_continue |= stop.others_continue();
   if (stop.save()) job_->keeps_state = true;
+  job_->stopped_at = std::min(job_->stopped_at, clock_.Now());
   stop.unknown() || stop.save() ? SuspendLocked(std::move(why)) : StopLocked(std::move(why));
 }
 
@@ -79,6 +82,12 @@ void JobOrders::CheckpointTaken(const gossipgrad::v1::CheckpointTaken& taken) {
   MutexLock lock(&monitor_.mu);
   if (!job_.has_value() || job_->id != taken.job_id()) return;
   job_->last_checkpoint = std::max(job_->last_checkpoint, taken.number());
+}
+
+absl::Status JobOrders::MayFinishStep() const {
+  MutexLock lock(&monitor_.mu);
+  const bool is_late = job_.has_value() && clock_.Now() >= job_->stopped_at + kLastStepTimeout;
+  return is_late ? job_->stop : absl::OkStatus();
 }
 
 uint64_t JobOrders::last_checkpoint() const {

@@ -72,6 +72,8 @@ class JobOrders {
   void KeepState();                  // keeps_state() from now on
   void AllowHandover(bool allowed);  // HandOver does nothing otherwise
   void SetInterrupt(JobInterrupt interrupt);
+  // Returns stop() once a job that is to save has had a minute to finish its step.
+  absl::Status MayFinishStep() const;
 
   // The coordinator holds the deadline of a start, since only it sees every member's download
   // advance. So these two give kDeadlineExceeded only once it has been away for `timeout`.
@@ -112,6 +114,7 @@ class JobOrders {
     bool released = false;                             // nobody needs this worker's links any more
     std::optional<gossipgrad::v1::NewView> next_view;  // ordered, not taken yet
     absl::Status stop;
+    absl::Time stopped_at = absl::InfiniteFuture();  // by the coordinator
     uint64_t last_checkpoint = 0;
     bool failed_here = false;
     bool keeps_state = false;

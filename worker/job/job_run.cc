@@ -496,6 +496,7 @@ absl::Status JobRun::MakeTrainer(std::vector<int64_t> batches, std::optional<Sta
                .tuning = tuning_},
       .workload = workload_.get(),
       .carried = std::exchange(carried_, std::nullopt).value_or(TrainingState()),
+      .may_finish = [this] { return orders_.MayFinishStep(); },
       .save = [this](const TrainingState& state) { recovery_->SaveInPassing(state); },
       .barrier = [this] { return barrier_->AllHaveCome(); },
       .probes_link = true,

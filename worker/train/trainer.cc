@@ -131,7 +131,11 @@ absl::Status Trainer::Build() {
                                             .numbers = &numbers_,
                                             .update_stream = update_stream_,
                                             .may_continue = [this] { return MayEvaluate(); },
-                                            .may_finish = [this] { return Requested().status(); },
+                                            .may_finish =
+                                                [this] {
+                                                  GG_RETURN_IF_ERROR(Requested().status());
+                                                  return c_.may_finish();
+                                                },
                                             .save_last = [this] { return SaveLast(); }}));
   if (resumed() && view_.size > 1) {
     entry_ = std::make_unique<ViewEntry>(AmongAll(), *view_.standing, workload.extra_state());

@@ -48,6 +48,8 @@ struct TrainerContext {
   TrainingState carried = {};  // from the view before
   // Before each step: whether this worker is cut off and must wait. May block for a moment.
   std::function<bool()> cut_off = nullptr;
+  // After Suspend: an error gives the present step up, and with it the last checkpoint.
+  std::function<absl::Status()> may_finish = absl::OkStatus;
   // Takes a checkpoint for which the members do not rendezvous.
   std::function<void(const TrainingState&)> save = nullptr;
   // Whether this worker should take one by the clock, if the next other one or the end is so far off.

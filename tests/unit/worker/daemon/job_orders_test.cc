@@ -95,6 +95,21 @@ TEST_F(JobOrdersTest, AStartIsAwaitedUntilTheCoordinatorHasBeenAwayForTheTimeout
   EXPECT_TRUE(absl::IsDeadlineExceeded(orders_.MayWaitForMembers(timeout)));
 }
 
+TEST_F(JobOrdersTest, AJobThatIsToSaveHasAMinuteForItsStep) {
+  orders_.SetInterrupt({.suspend = [] {}});
+  gossipgrad::v1::Stop stop;
+  stop.set_job_id("a");
+  stop.set_save(true);
+  orders_.Stop(stop);
+  Monitor idle;
+  MutexLock lock(&idle.mu);
+  const auto never = [] { return false; };
+  clock_.Await(idle, never, start_ + absl::Seconds(59));
+  EXPECT_TRUE(orders_.MayFinishStep().ok());
+  clock_.Await(idle, never, start_ + absl::Seconds(60));
+  EXPECT_TRUE(absl::IsCancelled(orders_.MayFinishStep()));
+}
+
 TEST_F(JobOrdersTest, AnOrderThatCameBeforeIsNotMissed) {
   orders_.NewView(ViewAt("a", 4));
   EXPECT_TRUE(orders_.WaitForBegin(absl::Seconds(1)).ok());  // others have begun long ago
