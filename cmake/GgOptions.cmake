@@ -65,6 +65,8 @@ endif()
 
 # Debian's Abseil includes <ciso646>, which libstdc++ answers with a #warning.
 add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-Wno-cpp>)
+# Later versions of clang name some templates otherwise than the GCC that has built the libraries.
+add_compile_options($<$<COMPILE_LANG_AND_ID:CXX,Clang>:-fclang-abi-compat=17>)
 
 # Carried by gg_library/gg_test/gg_binary only, so that third-party targets keep their own flags.
 add_library(gg_compile_settings INTERFACE)

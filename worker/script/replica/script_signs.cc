@@ -16,7 +16,8 @@ class ScriptSigns final : public SignReplica {
 
   SignSlot own() override { return layout()->SlotAt(memory_.mapping.get()); }
   SignSlot answer() override {
-    return layout()->SlotAt(memory_.mapping.get() + layout()->slot_bytes() / sizeof(float));
+    const size_t slot_floats = layout()->slot_bytes() / sizeof(float);
+    return layout()->SlotAt(memory_.mapping.get() + slot_floats);
   }
 
   absl::Status Step(Stream& /*stream*/, const SignStep& step) override {
