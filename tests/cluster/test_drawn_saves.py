@@ -135,7 +135,12 @@ class DrawnJob:
 
     def has_only_a_torn_save(self, status, writers):
         """Such a job stops, since only its user may decide to train from step 0."""
-        placed = {line["placed"] for line in self.journal() if "placed" in line}
+        journal = self.journal()
+        last = max(line["start"] for line in journal if "step" in line)
+        # A save of an earlier start may have been lost with its machine, unless the job had kept it.
+        placed = {line["placed"] for line in journal if "placed" in line and line["start"] == last}
+        placed |= {step for start, step in self.kept.items() if start < last}
+        placed |= {line["resumed"][0] for line in journal if "resumed" in line}
         whole = placed.intersection(self.whole_saves(status["restarts"] + 1, writers))
         return bool(status["checkpoints"]) and not whole
 
