@@ -43,6 +43,13 @@ def checkpoints_in(machines, message):
     return [int(number) for number in re.findall(rf"{message} .*checkpoint-(\d+)", text)]
 
 
+def await_step_on(cloud, job, host):
+    def trains():
+        return any(worker["host"] == host and worker["step"] > 0 for worker in cloud.status(job)["workers"])
+
+    until(trains, f"a step on {host}")
+
+
 def resumed_from(cloud, job):
     # Resized: the checkpoint is from the time between a worker's loss and its replacement.
     (event,) = until(lambda: cloud.events(job, "Resumed", "Resized"), "the resume")
@@ -70,13 +77,13 @@ def test_the_guide(cloud):
     }
     assert token not in laptop.run(f"cat /proc/{boxes[0].worker.pid}/cmdline")
 
-    submit = laptop.start(from_guide("--upload-checkpoints"))
-    boxes[0].await_log("uploaded")
+    submit = laptop.start(from_guide("project --wait"))
+    until(lambda: checkpoints_in(boxes, "uploaded"), "the first upload")
     for old, name in zip(boxes[:2], ("box3", "box4"), strict=True):
         old.power_off()
         boxes.append(cloud.add_worker(name))
-        boxes[-1].await_log("checkpoint written")
-    until(lambda: len(checkpoints_in(boxes[2:], "uploaded")) > 1, "uploads of the new rank 0")
+        await_step_on(cloud, "spirals", name)
+    until(lambda: checkpoints_in(boxes[2:], "uploaded"), "an upload of the new rank 0")
     for box in boxes[2:]:
         box.worker.kill()
     for box in boxes[2:]:
@@ -85,7 +92,7 @@ def test_the_guide(cloud):
     boxes += [cloud.add_worker("box5"), cloud.add_worker("box6")]
     assert resumed_from(cloud, "spirals") >= written - 1  # the last may have been on its way
     assert submit.wait(300) == 0
-    outputs["--upload-checkpoints"] = laptop.log.read_text()
+    outputs["project --wait"] = laptop.log.read_text()
     for reason in ("WorkersDiffer", "WorkerUnreachable", "UploadFailed"):
         assert not cloud.events("spirals", reason)
 
