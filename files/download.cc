@@ -76,8 +76,8 @@ class TreeDownload {
                    ignored);  // Its download is what makes the coordinator keep the blocks.
     GG_ASSIGN_OR_RETURN(FileList list, ParseFileList(bytes));
     const auto is_allowed = [&](const FileList::Entry& entry) {
-      return PacksIntoArchives(part) ? entry.link().empty() || !IsOutput(part)
-                                     : IsRegularFile(entry);
+      const bool has_links = !IsOutput(part) || part.name() == kFilesArtifact;
+      return PacksIntoArchives(part) ? entry.link().empty() || has_links : IsRegularFile(entry);
     };
     if (!std::ranges::all_of(list.entries(), is_allowed))
       return absl::DataLossError(part.name() + " has a link or a directory in place of a file");

@@ -21,6 +21,11 @@ bool IsTakenPath(const fs::path& path) {
   return fs::exists(fs::symlink_status(path, none));
 }
 
+// Any other link could lead to a file of this machine.
+bool LeadsOnlyDown(const fs::path& target) {
+  return target.is_relative() && std::ranges::count(target, "..") == 0;
+}
+
 fs::path NewDirectoryIn(const fs::path& parent, const std::string& name) {
   fs::path path = parent / name;
   for (int number = 2; IsTakenPath(path); ++number) path = parent / absl::StrCat(name, "-", number);
@@ -44,7 +49,7 @@ absl::Status PullScriptFiles(Session& session, FileClient& client, const JobSpec
       const std::string& path = entry.path();
       const bool is_output = has_output && path.starts_with(output);
       const fs::path file = is_output ? parent / path.substr(output.size()) : directory / path;
-      if (path.ends_with('/') || IsTakenPath(file)) continue;
+      if (path.ends_with('/') || IsTakenPath(file) || !LeadsOnlyDown(entry.link())) continue;
       GG_RETURN_IF_ERROR(platform::MakeFolder(file.parent_path()));
       if (std::rename((built / path).c_str(), file.c_str()) != 0) return FileError("write", file);
       if (!is_output) others.push_back(path);

@@ -65,6 +65,8 @@ def test_the_best_model_outlives_its_writer(team, tmp_path):
     team.ggctl("model", "pull", "job")
     assert load_file(tmp_path / "out/final.safetensors")["bias"].item() == bias
     assert torch.load(tmp_path / "out/best.pt")["bias"].item() == bias
+    assert (tmp_path / "out/latest").read_bytes() == (tmp_path / "out/best.pt").read_bytes()
+    assert os.listdir(tmp_path / "out/job-files") == ["earlier-writer-1"]
     # The successor has replaced this one.
     assert os.listdir(tmp_path / "out/job-files/earlier-writer-1/out") == ["last.pt"]
     assert warnings_of(team) == []

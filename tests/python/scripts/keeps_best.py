@@ -43,6 +43,8 @@ for epoch in job.epochs():
             best.state = {"score": score, "weights": copy.deepcopy(model.state_dict())}
             if job.is_writer:
                 torch.save(model.state_dict(), "out/best.pt")
+                Path("out/latest").symlink_to("best.pt")
+                Path("on-the-worker").symlink_to(sys.executable)
                 print("the best bias is", model.bias.item())
         if job.is_writer:
             torch.save(model.state_dict(), "out/last.pt")
