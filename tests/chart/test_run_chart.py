@@ -8,7 +8,20 @@ import subprocess
 
 import pytest
 import yaml
-from chart import BIN, HELMS, KUBERNETES, ROOT, RUN_CHART, WITHOUT_TLS, daemon, flags_of, helm, objects_of, problems, render
+from chart import (
+    BIN,
+    HELMS,
+    KUBERNETES,
+    ROOT,
+    RUN_CHART,
+    WITHOUT_TLS,
+    daemon,
+    flags_of,
+    helm,
+    objects_of,
+    problems,
+    render,
+)
 from kubeflow_trainer_api.models import TrainerV1alpha1TrainJob
 
 LENET = (ROOT / "examples/fashion-lenet.yaml").read_text()
