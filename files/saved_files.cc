@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "files/saved_files.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -18,6 +19,13 @@ namespace fs = std::filesystem;
 // Settings and tokenizers are often saved before the training, and are smaller than data.
 constexpr uint64_t kMaxEarlyFileBytes = 1 << 20;
 
+// A volume keeps its files by itself, and may hold a whole data set.
+bool IsMountPoint(const fs::path& directory) {
+  struct statx about = {};
+  return statx(AT_FDCWD, directory.c_str(), 0, 0, &about) == 0 &&
+         (about.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
+}
+
 // `directory` is relative to `root`, and is "" or ends in "/".
 void AddSavedFiles(const fs::path& root, const std::string& directory, const SavedFilesRule& rule,
                    FileTree& tree) {
@@ -30,7 +38,8 @@ void AddSavedFiles(const fs::path& root, const std::string& directory, const Sav
     struct stat about = {};
     if (rule.skipped.contains(path)) continue;
     if ((name.starts_with('.') && !leads_to_output) || lstat(child.c_str(), &about) != 0) continue;
-    if (S_ISDIR(about.st_mode) && (is_output || leads_to_output || !IsCacheDirectory(child)))
+    if (S_ISDIR(about.st_mode) &&
+        (is_output || leads_to_output || !(IsCacheDirectory(child) || IsMountPoint(child))))
       AddSavedFiles(root, path + "/", rule, tree);
     if (!S_ISREG(about.st_mode) && !S_ISLNK(about.st_mode)) continue;
     const FileStamp stamp = {about.st_ino, static_cast<uint64_t>(about.st_size),

@@ -17,8 +17,8 @@
 #                            and is the default for a script
 #   GOSSIPGRAD_CACHE_DIR     the workers' cache (./gossipgrad-cache)
 #   GOSSIPGRAD_WORKER_FLAGS  further gg-worker flags, separated by spaces
-# If a node fails, the other workers continue. If the first node fails, Slurm restarts this script; the job survives that
-# if it has checkpoints. The store, certificates and worker logs are in gossipgrad-JOBID.
+# If a node fails, the other workers continue. If the first node fails, Slurm restarts this script, and the job resumes
+# from its checkpoint. The store, certificates and worker logs are in gossipgrad-JOBID.
 set -euo pipefail
 [ $# -gt 0 ] || { echo "usage: sbatch [OPTION...] gossipgrad.sbatch [-f JOB.yaml] [--set path=value]... [-- COMMAND...]" >&2; exit 2; }
 umask 077
@@ -41,6 +41,8 @@ for private in "$run" "$GOSSIPGRAD_CACHE_DIR"; do
     exit 2
   fi
 done
+kept=$files/gossipgrad-$SLURM_JOB_ID  # the model and the checkpoints, unless the job names a place
+[ "$files" != / ] || kept=$run
 mkdir -p "$run" "$files"
 
 # The smallest node decides. The list looks like 72(x2),36.
@@ -109,7 +111,7 @@ trap 'exit 143' TERM
 
 export GGCTL_SERVER=127.0.0.1:$port GGCTL_TLS=$run/certs/admin
 if [ ! -s "$run/job" ]; then  # else Slurm has begun this script anew, and the coordinator goes on with the job
-  "${submit[@]}" -o name "$@" >"$run/job.new"
+  "${submit[@]}" --keep-in "$kept" -o name "$@" >"$run/job.new"
   mv "$run/job.new" "$run/job"
 fi
 ggctl watch "$(cat "$run/job")" &

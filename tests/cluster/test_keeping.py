@@ -19,8 +19,8 @@ class OnACluster(ClusterTest):
         for name in names:
             self.team.add_worker(name, "--fail-points", PACED)
 
-    def submit(self, workers):
-        self.team.ggctl("submit", "-f", self.job("job", samples=2048, epochs=10000), "--workers", workers)
+    def submit(self, workers, *flags):
+        self.team.ggctl("submit", "-f", self.job("job", samples=2048, epochs=10000), "--workers", workers, *flags)
 
     def uploaded_steps(self):
         return [one["step"] for one in self.team.status("job")["checkpoints"] if one.get("uploaded")]
@@ -36,6 +36,16 @@ class OnACluster(ClusterTest):
         self.add_workers("box3", "box4")
         (resumed,) = wait_for(lambda: self.team.events("job", "Resized"), "the resume", every=0.3)
         self.assertRegex(resumed, r"resumes from checkpoint-\d+-view-2")
+
+    def test_a_worker_saves_without_the_coordinator_and_rank_0(self):
+        self.add_workers("box1", "box2")
+        self.submit(2, "--set", "exchange.deadline_seconds=0.2")
+        wait_for(lambda: self.team.status("job")["progress"]["step"] > 0, "a step", every=0.1)
+        (other,) = (one["name"] for one in self.team.status("job")["workers"] if one["rank"] == 1)
+        (survivor,) = (name for name in ("box1", "box2") if f"worker={other}" in self.team.log_of(name).read_text())
+        self.team.kill("coordinator")
+        self.team.kill("box1" if survivor == "box2" else "box2")
+        wait_for(lambda: "checkpoint written" in self.team.log_of(survivor).read_text(), "its checkpoint", 15)
 
     def test_a_cancel_takes_a_checkpoint_and_the_model_can_be_pulled(self):
         self.add_workers("box1")

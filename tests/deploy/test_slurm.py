@@ -177,9 +177,9 @@ class OnSlurm(DeployTest):
         self.assertIn("the run resumes from", (self.folder / f"gossipgrad-{job}" / "worker-0.log").read_text())
 
     def test_a_job_that_is_cancelled_leaves_a_checkpoint_and_no_process(self):
-        job = self.submit("data.train_samples=500000", f"checkpoint.folder={self.folder}/files/checkpoints")  # far from the end of an epoch
+        job = self.submit("data.train_samples=500000")  # far from the end of an epoch
         wait_for(lambda: "Running  epoch" in self.log(job), "training")
         self.run_to_end("scancel", job)
         wait_for(lambda: self.state(job) == "CANCELLED", "the job to end", every=0.5)
         wait_for(lambda: not self.programs("gg-worker") and not self.programs("gg-coordinator"), "all to end")
-        self.assertTrue(list(self.folder.glob("files/checkpoints/*/*")), self.log(job))
+        self.assertTrue(list(self.folder.glob("files/gossipgrad-*/checkpoints/*/*")), self.log(job))

@@ -46,3 +46,31 @@ def test_a_script_repeats_its_end_if_the_writer_is_evicted_there(tmp_path):
         team.ggctl("model", "pull", "run")
         assert (tmp_path / "out/final.safetensors").exists()
         assert (tmp_path / "out/export.txt").exists()
+
+
+SAVES_ITS_BEST = """
+import os, pathlib, time, torch, gossipgrad
+model = torch.nn.Linear(4, 1)
+optimizer = torch.optim.SGD(model.parameters(), 0.1)
+job = gossipgrad.join(model, optimizer)
+for step in job.steps(20):
+    optimizer.zero_grad()
+    model(torch.ones(4)).square().sum().backward()
+    optimizer.step()
+    if step == 3:
+        pathlib.Path("best.txt").write_text("3")
+job.finish()
+"""
+
+
+def test_what_a_run_saves_in_its_working_directory_can_be_pulled(tmp_path):
+    with Team(tmp_path) as team:
+        team.open()
+        (team.project / "train.py").write_text(SAVES_ITS_BEST)
+        fields = ("--set=workers.dedicated=true", "--set=script.directory=project")
+        team.ggctl("apply", "--name=run", *fields, "--", sys.executable, "train.py")
+        assert team.boot("pod", "--job=run").wait(300) == 0
+        shutil.rmtree(team.project)
+        team.ggctl("model", "pull", "run")
+        assert [path.name for path in (tmp_path / "run-files").iterdir()] == ["best.txt"]
+        assert (tmp_path / "model.safetensors").exists()

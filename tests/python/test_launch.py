@@ -450,3 +450,8 @@ def test_the_reason_of_the_job_reaches_the_terminal(machine, coordinator):
     wait_for(lambda: "follow the job" in machine.logs[script].read_text() or script.poll() is not None, "the job")
     machine.ggctl("--server", coordinator, "cancel", "waits", "--reason", "no budget")
     assert "no budget" in machine.ends(script, well=False)
+
+
+def test_a_job_without_a_coordinator_of_its_users_keeps_its_model_here(machine):
+    machine.ends(machine.torchrun(2))
+    assert len(list(machine.directory.glob("gossipgrad-runs/*/model.safetensors"))) == 1

@@ -99,8 +99,12 @@ absl::Status WorkerTransfers::Begin(const gossipgrad::v1::Assign& assign, const 
         assign.rank() == 0 && assignment_.must_deliver && assign.first_start();
     assignment_.is_ddp = spec.script.ddp;
     if (!spec.script.ddp && assignment_.must_deliver && !options_.job_directories.empty()) {
+      const std::string& directory = spec.script.directory;
+      const bool loses_directory =
+          is_run && options_.is_rented && directory != "/" && IsOnOwnDisk(directory);
       assignment_.saves_root = !spec.script.archive.empty()  ? assignment_.job_directory
                                : FillsOutputDirectory(given) ? assignment_.output
+                               : loses_directory             ? directory
                                                              : "";
     }
     assignment_.resume_job = spec.checkpoint.resume_job;

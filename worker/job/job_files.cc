@@ -62,14 +62,12 @@ absl::StatusOr<NamedPaths> DataPaths(const DataSpec& data) {
 JobSpec InJobDirectory(JobSpec spec, const std::string& job_directories,
                        const std::string& job_id) {
   const bool is_uploaded = !spec.script.archive.empty();
-  if (!is_uploaded && !(spec.workers.dedicated && spec.runs_script())) {
-    for (std::string* path :
-         {&spec.model.output, &spec.checkpoint.folder, &spec.checkpoint.resume_from}) {
-      if (IsWorkersOwnPath(*path) && !job_directories.empty())
-        *path = (fs::path(job_directories) / job_id / *path).lexically_normal();
-    }
-    return spec;
+  for (std::string* path :
+       {&spec.model.output, &spec.checkpoint.folder, &spec.checkpoint.resume_from}) {
+    if (!is_uploaded && IsWorkersOwnPath(*path) && !job_directories.empty())
+      *path = (fs::path(job_directories) / job_id / *path).lexically_normal();
   }
+  if (!is_uploaded && !(spec.workers.dedicated && spec.runs_script())) return spec;
   std::error_code ignored;
   const fs::path root = is_uploaded ? fs::path(job_directories) / FirstJobOf(spec, job_id)
                                     : fs::current_path(ignored);

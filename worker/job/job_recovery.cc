@@ -142,8 +142,9 @@ void JobRecovery::SaveAtRendezvous(TrainingState state, const Standing& all) {
   if (membership_.here().rank == 0) checkpoints_.LeaveOut(state, place_);
 }
 
-bool JobRecovery::IsTimeToSave(absl::Duration next_in) {
-  if (!clock_.has_value() || place_.rank != 0 || checkpoints_.writing()) return false;
+bool JobRecovery::IsTimeToSave(absl::Duration next_in, bool has_coordinator) {
+  if (!clock_.has_value() || (place_.rank != 0 && has_coordinator) || checkpoints_.writing())
+    return false;
   if (const absl::Duration cost = checkpoints_.last_cost(); cost > absl::ZeroDuration())
     clock_->SetCost(cost);
   return clock_->IsDue(parts_.clock->Now(), next_in);

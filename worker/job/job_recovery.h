@@ -46,8 +46,9 @@ class JobRecovery {
   void SaveAtRendezvous(TrainingState state, const Standing& all);
   // Where the members do not rendezvous for it.
   void SaveInPassing(const TrainingState& state);
-  // These two are as in TrainerContext.
-  bool IsTimeToSave(absl::Duration next_in);
+  // These two are as in TrainerContext. Without the coordinator nobody replaces a lost rank 0, so
+  // every member saves.
+  bool IsTimeToSave(absl::Duration next_in, bool has_coordinator);
   void SaveAlone(const TrainingState& state);
   // When this process ends or gives the job up; blocks until it is written. `for_successor`: a job
   // without checkpoints saves its model.

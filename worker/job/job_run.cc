@@ -502,7 +502,9 @@ absl::Status JobRun::MakeTrainer(std::vector<int64_t> batches, std::optional<Sta
       .probes_link = true,
       .is_first = !has_met_others_ && tuning_ == ExchangeTuning()};
   if (spec_.checkpoint.time_share > 0) {
-    context.is_time_to_save = [this](absl::Duration in) { return recovery_->IsTimeToSave(in); };
+    context.is_time_to_save = [this](absl::Duration in) {
+      return recovery_->IsTimeToSave(in, !orders_.Away());
+    };
     context.save_alone = [this](const TrainingState& state) { recovery_->SaveAlone(state); };
     context.saved_by_other = [this] { return orders_.last_checkpoint(); };
   }

@@ -444,7 +444,7 @@ absl::Status Trainer::ReportEpoch(uint64_t step) {
 Trainer::Exit Trainer::Checkpoint(uint64_t step) {
   const uint64_t due = CheckpointsDue(view_.spec.checkpoint, plan_, last_position_, step);
   if (due == 0) {
-    GG_RETURN_IF_ERROR(SaveByClock(step));
+    GG_RETURN_IF_ERROR(SaveByClock(step, NextCheckpointOrEnd(view_.spec.checkpoint, plan_, step)));
     return std::nullopt;
   }
   if (step < plan_.total_steps && !view_.exchange.asynchronous) {
@@ -455,7 +455,10 @@ Trainer::Exit Trainer::Checkpoint(uint64_t step) {
     const absl::StatusOr<bool> all_here = c_.barrier();
     phases_.Start();
     GG_RETURN_IF_ERROR(all_here.status());
-    return *all_here ? std::optional(Kind::kCheckpointDue) : std::nullopt;
+    if (*all_here) return Kind::kCheckpointDue;
+    // The next ones may fail too.
+    GG_RETURN_IF_ERROR(SaveByClock(step, plan_.total_steps));
+    return std::nullopt;
   }
   if (!c_.save) return std::nullopt;
   if (step == plan_.total_steps && plan_.saves_last) {
@@ -475,7 +478,7 @@ absl::Status Trainer::SaveInPassing(uint64_t due) {
   return absl::OkStatus();
 }
 
-absl::Status Trainer::SaveByClock(uint64_t step) {
+absl::Status Trainer::SaveByClock(uint64_t step, uint64_t next) {
   const Algorithm& algorithm = *view_.exchange.algorithm;
   if (!c_.is_time_to_save || algorithm.splits_layers || algorithm.shards_optimizer)
     return absl::OkStatus();
@@ -483,8 +486,7 @@ absl::Status Trainer::SaveByClock(uint64_t step) {
   if (!first_step_.has_value()) first_step_.emplace(step, now);
   if (step <= first_step_->first) return absl::OkStatus();
   const absl::Duration each = (now - first_step_->second) / (step - first_step_->first);
-  if (!c_.is_time_to_save(each * (NextCheckpointOrEnd(view_.spec.checkpoint, plan_, step) - step)))
-    return absl::OkStatus();
+  if (!c_.is_time_to_save(each * (next - step))) return absl::OkStatus();
   GG_RETURN_IF_ERROR(UpdateState(/*whole=*/true));
   const absl::Status checked = NoteDivergence(stepper_->CheckWeights());
   if (checked.ok()) {

@@ -126,7 +126,8 @@ class Trainer {
   absl::Status SaveInPassing(uint64_t due);
   absl::Status SaveLast();
   // If it is time. It leaves the exchange as it is, so that the result does not depend on the clock.
-  absl::Status SaveByClock(uint64_t step);
+  // `next` is the position at which the replica is saved anyway.
+  absl::Status SaveByClock(uint64_t step, uint64_t next);
   Exit Complete();
   // Leaves the replica as the next view can take it.
   absl::StatusOr<TrainingOutcome> Leave(Kind kind, absl::Status cause);

@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <CLI/CLI.hpp>
+#include <filesystem>
 #include <memory>
 #include <optional>
 #include <vector>
 
 #include "core/spec/keeping.h"
+#include "core/status.h"
 #include "ggctl/client/submission.h"
 #include "ggctl/commands/verb.h"
 #include "ggctl/input/job_input.h"
 #include "ggctl/input/option_checks.h"
+#include "platform/file.h"
 
 namespace gg {
 namespace {
@@ -20,6 +23,7 @@ Action AddSubmitOrApply(CLI::App& app, bool applies) {
     SubmissionOptions submission;
     std::string key;
     bool keeps_nothing = false;
+    std::string keeps_in;
   };
   auto options = std::make_shared<Options>();
   AddJobInput(app, &options->input);
@@ -27,6 +31,11 @@ Action AddSubmitOrApply(CLI::App& app, bool applies) {
   AddProcessesOption(app, &options->input.sets);
   AddSecretOption(app, &options->input.sets);
   AddNoKeepOption(app, &options->keeps_nothing);
+  app.add_option("--keep-in", options->keeps_in,
+                 "Directory of this machine or a shared disk for the model and the checkpoints, in "
+                 "place of "
+                 "the coordinator")
+      ->check(RefuseEmpty);
 
   app.add_flag_callback(
       "--upload-checkpoints",
@@ -45,10 +54,19 @@ Action AddSubmitOrApply(CLI::App& app, bool applies) {
     if (!AddWorkers(session, options->input, options->workers, &overrides, &code)) return code;
     const auto packed = options->submission.Pack(&overrides);
     if (!packed.ok()) return session.Fail(packed.status());
-    if (!options->keeps_nothing) options->input.keeps_in = kWorkersOwnDirectory;
+    if (std::error_code none; !options->keeps_nothing) {
+      options->input.keeps_in = options->keeps_in.empty()
+                                    ? kWorkersOwnDirectory
+                                    : std::filesystem::absolute(options->keeps_in, none);
+    }
     const std::optional<JobSpec> spec =
         LoadJob(session, options->input, overrides, {.uploaded = packed->has_value()}, &code);
     if (!spec.has_value()) return code;
+    if (!options->keeps_in.empty() && options->submission.dry_run.empty() &&
+        !options->keeps_nothing) {
+      const absl::Status made = platform::MakeFolder(options->input.keeps_in);
+      if (!made.ok()) return session.Fail(Annotate(made, "--keep-in"));
+    }
     Submission submission(session, options->submission);
     return applies ? submission.Apply(*spec, options->key, *packed)
                    : submission.Submit(*spec, "submitted", *packed);

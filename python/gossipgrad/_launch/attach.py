@@ -22,7 +22,7 @@ from .job_waits import await_hello, detach, raise_if_over
 from .messages import say
 from .programs import Cluster, Process, ggctl
 from .rendezvous import Placement, SingleRank, StoreGroup, find_placement
-from .settings import given_certs, job_spec, submit_arguments
+from .settings import given_certs, job_spec, keeping_arguments, submit_arguments
 from .supervisor import die_with_parent
 
 _EXIT_EXISTS = 5  # of ggctl
@@ -72,6 +72,8 @@ def _attach(ranks: Placement, processes: int = 0) -> socket.socket:
     # Every rank finds its own mistakes before it waits for the others.
     programs.program("gg-worker")
     submit = submit_arguments(ranks.size, elastic=bool(named))
+    if not named:
+        submit = [*keeping_arguments(), *submit]
     if processes and not job_spec(submit)["script"].get("processes"):
         submit = ["--set", f"script.processes={processes}", *submit]
     name = ggctl("submit", "--dry-run", "client", "-o", "name", *submit).stdout.strip().removeprefix("job/")

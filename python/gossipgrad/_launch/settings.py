@@ -7,6 +7,7 @@ import json
 import os
 import shlex
 import sys
+import time
 from typing import Any
 
 from .._base.errors import LaunchError
@@ -38,14 +39,20 @@ def submit_arguments(ranks: int, elastic: bool) -> list[str]:
     command[0] = command[0].replace("=", "?") or "python"
 
     def arguments(*size: str) -> list[str]:
-        # The launcher's script stays on its machine with its own files.
-        return [*(["-f", file] if file else []), "--no-keep", *size, *settings, "--", *command]
+        return [*(["-f", file] if file else []), *size, *settings, "--", *command]
 
     if not elastic:
         return arguments("--workers", str(ranks))
     size = ["--set", f"workers.max={_MAX_WORKERS}", "--set", "workers.dedicated=true"]
     asked = job_spec(arguments(*size))["workers"]
     return arguments(*size, "--set", f"workers.min={max(asked['min'], min(ranks, asked['max']))}")
+
+
+def keeping_arguments() -> list[str]:
+    """Returns the options of `ggctl submit` for a coordinator that ends with its job, and so can keep nothing."""
+    if not os.access(".", os.W_OK):
+        return ["--no-keep"]
+    return ["--keep-in", time.strftime("gossipgrad-runs/%Y-%m-%d-%H%M%S-") + str(os.getpid())]
 
 
 def job_spec(submit: list[str]) -> Any:
