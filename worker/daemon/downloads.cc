@@ -12,6 +12,7 @@
 #include <vector>
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
 #include "absl/time/time.h"
 #include "core/checkpoint_id.h"
 #include "core/status.h"
@@ -32,6 +33,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr char kInstalledMark[] = ".gossipgrad/unpacked";
+constexpr char kJoinedMark[] = ".gossipgrad/joined";
 constexpr absl::Duration kKeepJobDirectory = absl::Hours(24 * 7);
 constexpr uintmax_t kWantedRoom = uintmax_t{10} << 30;
 constexpr absl::Duration kFileClockTick = absl::Milliseconds(10);
@@ -92,10 +94,15 @@ int64_t InputNanosIn(const std::string& job_directory) {
 }
 
 int64_t MarkJoin(const std::string& job_directory) {
-  const fs::path mark = fs::path(job_directory) / ".gossipgrad/joined";
+  const fs::path mark = fs::path(job_directory) / kJoinedMark;
   platform::WriteFile(mark, "").IgnoreError();
   PauseFor(kFileClockTick);
   return std::max(ChangedNanosOf(mark), InputNanosIn(job_directory));
+}
+
+std::pair<int64_t, int64_t> TimeSinceJoin(const std::string& job_directory) {
+  const int64_t joined = ChangedNanosOf(fs::path(job_directory) / kJoinedMark);
+  return {joined, joined == 0 ? 0 : absl::ToUnixNanos(absl::Now() - kFileClockTick)};
 }
 
 // Workers of one host may get a job in the same tick of the disk's clock.

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <string>
+#include <utility>
 #include "absl/status/status.h"
 #include "core/spec/job_spec.h"
 #include "files/client.h"
@@ -23,6 +24,8 @@ absl::Status MarkJobStart(const std::string& job_directory);
 int64_t InputNanosIn(const std::string& job_directory);
 // Returns the present time by that clock. Whatever is written afterwards is newer.
 int64_t MarkJoin(const std::string& job_directory);
+// Returns the time from the last MarkJoin until now, or an empty one.
+std::pair<int64_t, int64_t> TimeSinceJoin(const std::string& job_directory);
 // Returns a plain name that the directory of this job has on no other disk.
 std::string OriginOf(const std::string& job_directory);
 

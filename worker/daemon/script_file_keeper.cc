@@ -12,6 +12,7 @@ namespace {
 constexpr absl::Duration kMinLookInterval = absl::Milliseconds(250);
 constexpr absl::Duration kMaxLookInterval = absl::Minutes(1);
 constexpr int kLookIntervalFactor = 50;  // A look at many files takes 2 % of a core at most.
+constexpr absl::Duration kMaxRestAfterUpload = absl::Seconds(1);
 constexpr absl::Duration kLogUploadInterval = absl::Seconds(10);
 constexpr int kFailuresBeforeWarning = 3;  // A script may delete a file while it is read.
 
@@ -67,6 +68,7 @@ void ScriptFileKeeper::Run() {
   using Scope = ScriptFiles::Scope;
   absl::Time logs_due = absl::InfinitePast();
   absl::Duration shortest_look = absl::InfiniteDuration();
+  absl::Duration shortest_call = absl::InfiniteDuration();
   for (int failures = 0; !is_ending_;) {
     const absl::Time began = RealClock().Now();
     const bool with_logs = began >= logs_due;
@@ -76,11 +78,14 @@ void ScriptFileKeeper::Run() {
     failures = status.ok() ? 0 : failures + 1;
     if (failures == kFailuresBeforeWarning)
       warn_(Annotate(status, "the files that the script has saved are only on this worker"));
-    // The time of an upload must not count as that of a look, unless it has failed.
+    // Only a lasting failure counts as a long look. A series of uploads gets short rests.
     const absl::Duration took = RealClock().Now() - began;
-    shortest_look = status.ok() ? std::min(took, 2 * shortest_look) : took;
-    const absl::Duration interval =
-        std::clamp(kLookIntervalFactor * shortest_look, kMinLookInterval, kMaxLookInterval);
+    shortest_look =
+        failures >= kFailuresBeforeWarning ? took : std::min(files_.look_time(), 2 * shortest_look);
+    shortest_call = std::min(took, 2 * shortest_call);
+    const absl::Duration rest = std::min(kLookIntervalFactor * shortest_call, kMaxRestAfterUpload);
+    const absl::Duration interval = std::clamp(std::max(kLookIntervalFactor * shortest_look, rest),
+                                               kMinLookInterval, kMaxLookInterval);
     MutexLock lock(&monitor_.mu);
     RealClock().Await(
         monitor_, [this] { return is_ending_.load(); }, RealClock().Now() + interval);

@@ -2,13 +2,15 @@
 #include "worker/daemon/script_files.h"
 
 #include <algorithm>
+#include <ranges>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "core/clock.h"
 #include "core/status.h"
 #include "files/download.h"
 #include "platform/file.h"
-#include "worker/ddp/log_watch.h"
 
 namespace gg {
 namespace {
@@ -16,6 +18,10 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr char kAsidePrefix[] = "earlier-writer-";
+constexpr char kUploadedList[] = "uploaded-list";  // In the scratch directory.
+constexpr int kMaxInheritTries = 4;
+// A larger file that stays open is a slow save, whose part must not replace the stored version.
+constexpr uint64_t kMaxUnnamedLogBytes = 16 << 20;
 
 // Returns whether the file begins with the bytes of `entry`, as a log does that has been continued.
 bool BeginsWithEntry(const fs::path& file, const FileList::Entry& entry) {
@@ -49,7 +55,19 @@ absl::StatusOr<std::optional<Artifact>> ScriptFiles::FindStored(FileClient& clie
   return found == artifacts.end() || !IsListed(*found) ? std::nullopt : std::optional(*found);
 }
 
+// A writer that has left may still upload, which replaces the artifact while it is read.
 absl::Status ScriptFiles::Inherit() {
+  absl::Status status = TryToInherit();
+  for (int tries = 1; tries < kMaxInheritTries && !status.ok(); ++tries) {
+    GG_RETURN_IF_ERROR(options_.client.may_continue());
+    if (absl::IsUnavailable(status)) break;  // The client has waited already.
+    status = TryToInherit();
+  }
+  return status;
+}
+
+absl::Status ScriptFiles::TryToInherit() {
+  set_aside_.clear();
   FileClient client(options_.client);
   GG_ASSIGN_OR_RETURN(std::optional<Artifact> stored,
                       FindStored(client, options_.client.access.job_id()));
@@ -66,9 +84,7 @@ absl::Status ScriptFiles::Inherit() {
   for (const auto& [path, entry] : stored_) {
     if (path.starts_with(kAsidePrefix)) set_aside_[path] = entry;
   }
-  int number = 1;
-  while (set_aside_.contains(absl::StrCat(kAsidePrefix, number, "/"))) ++number;
-  aside_directory_ = absl::StrCat(kAsidePrefix, number, "/");
+  BeginSuccession();
   if (!stored.has_value()) return absl::OkStatus();
   if (stored_origin_ != options_.origin) {
     // On the disk of the files, since they are moved.
@@ -77,11 +93,19 @@ absl::Status ScriptFiles::Inherit() {
       return Place(built, all);
     };
     GG_RETURN_IF_ERROR(DownloadTree(client, {*stored}, plan, place).status());
+    RepeatDeletions();
   }
   // This disk may have later versions, which only their upload protects.
   GG_RETURN_IF_ERROR(Upload(Scope::kSavesAndLogs));
-  inherited_ = stored_;
+  BeginSuccession();
   return absl::OkStatus();
+}
+
+void ScriptFiles::BeginSuccession() {
+  inherited_ = stored_;
+  int number = 1;
+  while (set_aside_.contains(absl::StrCat(kAsidePrefix, number, "/"))) ++number;
+  aside_directory_ = absl::StrCat(kAsidePrefix, number, "/");
 }
 
 absl::Status ScriptFiles::Place(const fs::path& built, const FileList& list) {
@@ -97,7 +121,29 @@ absl::Status ScriptFiles::Place(const fs::path& built, const FileList& list) {
     if (std::rename((built / entry.path()).c_str(), file.c_str()) != 0)
       return FileError("write", file);
   }
+  // A Trainer deletes its checkpoints in the order of these times.
+  for (const FileList::Entry& entry : list.entries()) {
+    if (entry.path().ends_with('/') && !set_aside_.contains(entry.path()))
+      SetModified(options_.root / entry.path(), entry.modified_nanos());
+  }
   return absl::OkStatus();
+}
+
+void ScriptFiles::RepeatDeletions() const {
+  const auto bytes = platform::ReadFile(options_.scratch / kUploadedList, kMaxListBytes);
+  const FileList uploaded = ParseFileList(bytes.value_or("")).value_or(FileList());
+  std::error_code ignored;
+  // A directory comes before its files, and stays unless it is empty.
+  for (const FileList::Entry& entry : uploaded.entries() | std::views::reverse) {
+    const fs::path file = options_.root / entry.path();
+    if (stored_.contains(entry.path())) continue;
+    // The script may count on an empty directory, but not on that of a numbered save.
+    const bool is_deleted =
+        entry.path().ends_with('/')
+            ? std::ranges::any_of(file.parent_path().filename().string(), absl::ascii_isdigit)
+            : ModifiedNanosOf(file) == entry.modified_nanos();
+    if (is_deleted) fs::remove(file, ignored);
+  }
 }
 
 void ScriptFiles::SetAside(FileList::Entry entry) {
@@ -129,40 +175,76 @@ void ScriptFiles::Remember(const FileList& list) {
   std::erase_if(inherited_, [this](const auto& file) { return !stored_.contains(file.first); });
 }
 
-absl::Status ScriptFiles::Upload(Scope scope) {
+FileTree ScriptFiles::Look(PathSet& open) {
+  const absl::Time began = RealClock().Now();
   FileTree tree = ListSavedFiles(options_.root, options_.rule);
-  // A save that is under way is represented by its stored version.
-  Entries unchanged = set_aside_;
   for (const auto& [path, stamp] : WithoutLogs(WrittenSince(uploaded_, tree))) {
-    if (scope == Scope::kAll || !IsBeingWritten(options_.root / path)) continue;
-    tree.erase(path);
-    if (stored_.contains(path)) unchanged[path] = stored_.at(path);
+    if (IsBeingWritten(options_.root / path)) open.insert(path);
   }
-  if (scope == Scope::kSaves ? WithoutLogs(tree) == WithoutLogs(uploaded_) : tree == uploaded_)
-    return absl::OkStatus();
+  FileTree small = WithoutLogs(tree);
+  std::erase_if(small, [this](const auto& file) {
+    return file.second.bytes > kMaxUnnamedLogBytes && !log_watch_.logs().contains(file.first);
+  });
+  log_watch_.Observe(small, open, uploaded_, /*steps=*/++looks_, began);
+  look_time_ = RealClock().Now() - began;
+  return tree;
+}
 
+absl::StatusOr<LocalFiles> ScriptFiles::HashAtRest(FileTree& tree, PathSet& held_back) const {
+  while (true) {
+    GG_ASSIGN_OR_RETURN(LocalFiles files,
+                        LocalFiles::Hash(options_.root, tree,
+                                         {.links = Links::kKeep,
+                                          .stored = hashed_,
+                                          .copy_to = options_.scratch,
+                                          .may_continue = options_.client.may_continue}));
+    const size_t listed = tree.size();
+    const FileTree written = WrittenSince(tree, ListSavedFiles(options_.root, options_.rule));
+    for (const auto& [path, stamp] : WithoutLogs(written, log_watch_.logs())) {
+      if (tree.erase(path) > 0) held_back.insert(path);
+    }
+    if (tree.size() == listed) return files;
+  }
+}
+
+absl::Status ScriptFiles::Upload(Scope scope) {
+  PathSet held_back;  // A save that is under way is represented by its stored version.
+  FileTree tree = Look(held_back);
+  const PathSet& logs = log_watch_.logs();
+  std::erase_if(held_back, [&](const std::string& path) {
+    return scope == Scope::kAll || logs.contains(path);
+  });
+  for (const std::string& path : held_back) tree.erase(path);
+  const auto as_uploaded = [&] {
+    FileTree all = tree;
+    for (const std::string& path : held_back) {
+      if (uploaded_.contains(path)) all[path] = uploaded_.at(path);
+    }
+    return all;
+  };
+  const bool is_uploaded = scope == Scope::kSaves
+                               ? WithoutLogs(as_uploaded(), logs) == WithoutLogs(uploaded_, logs)
+                               : as_uploaded() == uploaded_;
+  if (is_uploaded) return absl::OkStatus();
+
+  GG_ASSIGN_OR_RETURN(LocalFiles files,
+                      scope == Scope::kAll
+                          ? LocalFiles::Hash(options_.root, tree,
+                                             {.links = Links::kKeep,
+                                              .stored = hashed_,
+                                              .may_continue = options_.client.may_continue})
+                          : HashAtRest(tree, held_back));
   FileClient client(options_.client);
   const std::string& job_id = options_.client.access.job_id();
   GG_ASSIGN_OR_RETURN(const std::optional<Artifact> stored, FindStored(client, job_id));
   const std::string origin = stored.has_value() ? stored->list(0).name() : stored_origin_;
   if (origin != stored_origin_ && origin != options_.origin)
     return absl::AbortedError("another worker has become the writer");
-  GG_ASSIGN_OR_RETURN(
-      LocalFiles files,
-      LocalFiles::Hash(options_.root, tree,
-                       {.links = Links::kKeep,
-                        .stored = hashed_,
-                        .copy_to = scope == Scope::kAll ? fs::path() : options_.scratch,
-                        .may_continue = options_.client.may_continue}));
-  if (scope != Scope::kAll) {
-    const FileTree written = WrittenSince(tree, ListSavedFiles(options_.root, options_.rule));
-    // The next call takes a save that has begun meanwhile.
-    for (const auto& [path, stamp] : WithoutLogs(written)) {
-      if (tree.contains(path)) return absl::OkStatus();
-    }
-  }
   SetAsideReplaced(files.list());
-  unchanged.insert(set_aside_.begin(), set_aside_.end());
+  Entries unchanged = set_aside_;
+  for (const std::string& path : held_back) {
+    if (stored_.contains(path)) unchanged[path] = stored_.at(path);
+  }
   for (const auto& [path, entry] : unchanged) {
     if (!tree.contains(path)) files.AddStored(entry);
   }
@@ -171,9 +253,12 @@ absl::Status ScriptFiles::Upload(Scope scope) {
   artifact.set_name(kFilesArtifact);
   artifact.set_is_directory(true);
   GG_RETURN_IF_ERROR(client.Upload(artifact, options_.origin, files));
-  uploaded_ = std::move(tree);
+  uploaded_ = as_uploaded();
   hashed_ = files.hashed();
   Remember(files.list());
+  // Without it, files that a later writer deletes merely return.
+  platform::WriteFile(options_.scratch / kUploadedList, files.list().SerializeAsString())
+      .IgnoreError();
   return absl::OkStatus();
 }
 

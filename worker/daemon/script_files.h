@@ -14,8 +14,10 @@
 #include <string>
 #include <utility>
 
+#include "absl/time/time.h"
 #include "files/client.h"
 #include "files/saved_files.h"
+#include "worker/ddp/log_watch.h"
 
 namespace gg {
 
@@ -44,13 +46,24 @@ class ScriptFiles {
   };
   // kAborted: another writer has taken over.
   absl::Status Upload(Scope scope);
+  // Returns how long the last Upload took to list the files.
+  absl::Duration look_time() const { return look_time_; }
 
  private:
   using Entries = std::map<std::string, FileList::Entry>;  // By path.
 
   absl::StatusOr<std::optional<Artifact>> FindStored(FileClient& client,
                                                      const std::string& job_id) const;
+  absl::Status TryToInherit();
+  // From now on, the stored files count as those of an earlier writer.
+  void BeginSuccession();
   absl::Status Place(const std::filesystem::path& built, const FileList& list);
+  // Deletes the files that this disk has uploaded, and that a later writer has deleted.
+  void RepeatDeletions() const;
+  // Lists the saved files, and finds the logs among them and the files that are open.
+  FileTree Look(PathSet& open);
+  // Moves each save that changes while it is read from `tree` to `held_back`.
+  absl::StatusOr<LocalFiles> HashAtRest(FileTree& tree, PathSet& held_back) const;
   // Keeps the stored version of a file under the name of an earlier writer.
   void SetAside(FileList::Entry entry);
   void SetAsideReplaced(const FileList& list);
@@ -64,6 +77,9 @@ class ScriptFiles {
   Entries inherited_;   // The files of earlier writers that are unchanged.
   Entries set_aside_;   // These are only at the coordinator.
   std::string aside_directory_;
+  LogWatch log_watch_;
+  uint64_t looks_ = 0;
+  absl::Duration look_time_;
 };
 
 }  // namespace gg

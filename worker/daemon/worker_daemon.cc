@@ -302,6 +302,8 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
         keeps || console_ != nullptr ? begin + flags_.grace : now + kGoodBye + kJobEnd;
     const bool ended =
         runner_->Shutdown(reason, std::max(deadline, Signal().deadline + kScriptKill));
+    // The next writer takes the script's files as soon as this worker has left.
+    if (stays) transfers_->AwaitScriptFiles(begin + kHandoverShare * flags_.grace);
     if (stays) shipper_.Flush();
     if (stays) agent_->Leave(reason, RealClock().Now() + kGoodBye);
     if (!ended) {

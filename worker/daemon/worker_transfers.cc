@@ -108,6 +108,7 @@ absl::Status WorkerTransfers::Begin(const gossipgrad::v1::Assign& assign, const 
                                                              : "";
     }
     assignment_.resume_job = spec.checkpoint.resume_job;
+    assignment_.earlier_start_nanos = TimeSinceJoin(assignment_.job_directory);
     assignment_.checkpoints = RunDirectory(spec, assign.job_id());
     assignment_.drops_checkpoints =
         IsWorkersOwnPath(given.checkpoint.folder) && !HasScheduledCheckpoints(spec.checkpoint);
@@ -115,7 +116,7 @@ absl::Status WorkerTransfers::Begin(const gossipgrad::v1::Assign& assign, const 
   has_warned_ = false;
   GG_RETURN_IF_ERROR(PrepareDirectory(spec, may_continue));
   SetWriter(assign.rank() == 0 && !assign.joins(), may_continue);
-  return absl::OkStatus();
+  return may_continue();  // A script must not start without the files.
 }
 
 absl::Status WorkerTransfers::PrepareDirectory(const JobSpec& spec,
@@ -180,6 +181,7 @@ void WorkerTransfers::SetWriter(bool is_writer, const MayContinue& may_continue)
          .resume_job = job.resume_job,
          .rule = {.arrived_nanos = InputNanosIn(job.job_directory),
                   .joined_nanos = job.joined_nanos > 0 ? job.joined_nanos : INT64_MAX,
+                  .earlier_start_nanos = job.earlier_start_nanos,
                   .output = job.output == job.final_weights || output == "." ? "" : output + "/",
                   .skipped = {below_root(job.final_weights), below_root(job.checkpoints)}}});
     if (!started.ok()) {
@@ -309,9 +311,16 @@ void WorkerTransfers::OnInterrupted() {
   const Assignment job = assignment();
   if (IsWrittenByJob(job.final_weights, job.job_directory)) UploadModelLater(job);
   if (const std::shared_ptr<ScriptFileKeeper> keeper = TakeKeeper()) {
-    uploads_.Post(job.saves_root + " files", [this, keeper] {
-      keeper->Finish(ScriptFiles::Scope::kSavesAndLogs, [this] { return uploads_.MayContinue(); })
+    // A successor needs these first, so they do not queue behind a checkpoint.
+    last_saves_.Post(job.saves_root, [this, keeper] {
+      keeper
+          ->Finish(ScriptFiles::Scope::kSavesAndLogs, [this] { return last_saves_.MayContinue(); })
           .IgnoreError();
+    });
+    uploads_.Post(job.saves_root + " files", [this] {
+      while (!last_saves_.AwaitIdle(RealClock().Now() + absl::Milliseconds(100)) &&
+             uploads_.MayContinue().ok()) {
+      }
     });
   }
 }

@@ -61,6 +61,8 @@ class WorkerTransfers final : public JobTransfers {
   // Uploads yield when they slow the steps.
   void Observe(const gossipgrad::v1::Progress& progress);
   void AwaitUploads(absl::Time deadline) { uploads_.AwaitIdle(deadline); }
+  // Waits until the files of a script that was interrupted here are ready for its successor.
+  void AwaitScriptFiles(absl::Time deadline) { last_saves_.AwaitIdle(deadline); }
   // Tells the coordinator the model's size, in the background. That fails a job without room.
   void OnPrepared(const gossipgrad::v1::Prepared& prepared);
   // Call every few seconds, from one thread. It tries undelivered models again and frees the disk.
@@ -98,8 +100,9 @@ class WorkerTransfers final : public JobTransfers {
     bool is_ddp = false;
     std::string saves_root;  // The script's files below it travel; "" = none do.
     std::string resume_job;
-    int64_t joined_nanos = 0;  // As in SavedFilesRule; 0 = not yet.
-    std::string checkpoints;   // The directory of this run's.
+    int64_t joined_nanos = 0;                         // As in SavedFilesRule; 0 = not yet.
+    std::pair<int64_t, int64_t> earlier_start_nanos;  // Likewise.
+    std::string checkpoints;                          // The directory of this run's.
     bool drops_checkpoints =
         false;  // Nobody has asked for them, and the final model replaces them.
     std::shared_ptr<std::atomic<bool>> is_trained = std::make_shared<std::atomic<bool>>(false);
@@ -135,7 +138,8 @@ class WorkerTransfers final : public JobTransfers {
   absl::Time next_retry_ = absl::InfinitePast();  // these two are Maintain's
   absl::Time next_collection_ = absl::InfinitePast();
   absl::Time next_delivery_ = absl::InfinitePast();  // that of RetryDeliveries
-  LatestTasks uploads_, downloads_, collections_;    // last, since their threads use the rest
+  LatestTasks last_saves_, uploads_, downloads_,
+      collections_;  // last, since their threads use the rest
 };
 
 }  // namespace gg
