@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Draws DDP programs and faults from a seed. Each job must end as it would on a shared disk.
+"""Draws programs and faults from a seed. Each job must end as it would on a shared disk.
 
+An odd seed gives a DDP program, and an even one a gossiping script (gg_drawn_scripts.py).
 GG_SEED chooses the seeds of the long class, and GG_DRAWN_SEEDS=FIRST-LAST names them.
 """
 
@@ -12,12 +13,14 @@ import signal
 import sys
 import tempfile
 import time
+import traceback
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from gg_cluster import ClusterTest, CTest
 from gg_daemons import wait_for
+from gg_drawn_scripts import DrawnScriptJob, draw_script_plan
 from gg_team import Team
 
 METHODS = ("in place", "renamed file", "directory", "renamed directory")
@@ -139,6 +142,8 @@ class DrawnJob:
         last = max(line["start"] for line in journal if "step" in line)
         # A save of an earlier start may have been lost with its machine, unless the job had kept it.
         placed = {line["placed"] for line in journal if "placed" in line and line["start"] == last}
+        if writers < self.plan["workers"]:  # A first save of a lone shard waits for the other machines' shards.
+            placed.clear()
         placed |= {step for start, step in self.kept.items() if start < last}
         placed |= {line["resumed"][0] for line in journal if "resumed" in line}
         whole = placed.intersection(self.whole_saves(status["restarts"] + 1, writers))
@@ -175,9 +180,12 @@ class DrawnJob:
 
 def report_of(seed, parent):
     """Returns what went wrong, or None."""
-    plan = draw_plan(seed)
+    job, plan = (DrawnJob, draw_plan(seed)) if seed % 2 else (DrawnScriptJob, draw_script_plan(seed))
     with tempfile.TemporaryDirectory(dir=parent) as directory, Team(Path(directory)) as team:
-        mistakes = list(DrawnJob(team, plan).mistakes())
+        try:
+            mistakes = list(job(team, plan).mistakes())
+        except AssertionError:  # One seed's timeout must not hide the other reports.
+            mistakes = [traceback.format_exc()]
         if mistakes:
             events = [f"{event['reason']}: {event['message']}" for event in team.status("run")["events"]]
             return "\n  ".join([f"seed {seed}: {plan}", *mistakes, *events])
@@ -187,7 +195,7 @@ def report_of(seed, parent):
 @CTest(timeout=900)
 class DrawnSaves(ClusterTest):
     def seeds(self):
-        return range(1, 7)
+        return range(1, 9)
 
     def test_every_job_ends_as_on_a_shared_disk(self):
         with ThreadPoolExecutor(6 * os.cpu_count()) as pool:
