@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """docs/rented-machines.md, by its own commands. GG_UPDATE_GOLDENS=1 records their output in the page."""
 
+import json
 import os
 import re
 import runpy
@@ -163,6 +164,64 @@ def test_a_restart_resumes_on_other_machines(cloud):
     assert accuracy(cloud.laptop) > 0.9
     cloud.laptop.run("ggctl delete job spirals && ggctl delete job fixed")
     until(lambda: not list(cloud.server.home.glob("cluster/store.db.files/blocks/j-*")), "the deletion of the files")
+
+
+def trainer_result(cloud, job):
+    """Pulls the job. Returns the names of its files, its last Trainer state, and the weights by directory."""
+    cloud.laptop.run(f"ggctl wait {job} --timeout 8m && mkdir {job} && cd {job} && ggctl model pull {job}")
+    assert not cloud.events(job, "UploadFailed", "StartedOver")
+    pulled = cloud.laptop.home / job
+    files = pulled / f"{job}-files"
+    names = {str(path.relative_to(files)) for path in files.rglob("*") if path.is_file()}
+    state = json.loads((files / "trainer-output/checkpoint-100/trainer_state.json").read_text())
+    places = {"job": pulled, "saved": files / "trainer-output", "best": files / state["best_model_checkpoint"]}
+    return names, state, {key: safetensors.torch.load_file(path / "model.safetensors") for key, path in places.items()}
+
+
+@pytest.mark.long
+def test_the_example_trainer_loses_its_writer_and_then_all_machines(cloud):
+    def submit(job):
+        command = from_guide("project --wait").replace("--wait", f"--name {job}")
+        laptop.run(re.sub("spirals.py.*", "with_trainer.py", command))
+
+    def await_step(step):
+        until(lambda: any(worker["step"] >= step for worker in cloud.status("faulty")["workers"]), f"step {step}", 600)
+
+    cloud.open()
+    laptop = cloud.laptop
+    boxes = {name: cloud.add_worker(name) for name in ("box1", "box2")}
+    for name in ("with_trainer.py", "gpt.py"):
+        shutil.copy(ROOT / "examples/pytorch" / name, laptop.home / "project")
+    laptop.run("echo 'torch.manual_seed(0)' >> project/gpt.py")  # Both jobs begin with the same weights.
+    submit("calm")
+    calm_names, calm_state, _ = trainer_result(cloud, "calm")
+
+    with (laptop.home / "project/gpt.py").open("a") as module:  # The steps leave time for the faults.
+        module.write("from torch.optim.optimizer import register_optimizer_step_post_hook as after_step\n")
+        module.write("import time\nafter_step(lambda *_: time.sleep(0.7))\n")
+    submit("faulty")
+    await_step(55)
+    boxes.pop(cloud.status("faulty")["workers"][0]["host"]).power_off()
+    boxes["box3"] = cloud.add_worker("box3")
+    await_step_on(cloud, "faulty", "box3")
+    await_step(80)
+    for box in boxes.values():
+        box.power_off()
+    for name in ("box4", "box5"):
+        cloud.add_worker(name)
+    assert resumed_from(cloud, "faulty") > 0
+    names, state, weights = trainer_result(cloud, "faulty")
+
+    # The successor had saved that one as rank 1, so a shared disk would hold it too.
+    assert names - {"trainer-output/checkpoint-50/rng_state_1.pth"} == calm_names
+    assert state["best_model_checkpoint"] == calm_state["best_model_checkpoint"]
+    print("the best evaluation loss is", state["best_metric"], "and without faults", calm_state["best_metric"])
+    assert state["best_metric"] == pytest.approx(calm_state["best_metric"], rel=0.05)
+    assert [(line["step"], *line) for line in state["log_history"]] == [
+        (line["step"], *line) for line in calm_state["log_history"]
+    ]
+    for key in ("job", "saved"):
+        torch.testing.assert_close({name: weights[key][name] for name in weights["best"]}, weights["best"])
 
 
 @pytest.mark.long
