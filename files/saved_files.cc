@@ -45,9 +45,9 @@ void AddSavedFiles(const fs::path& root, const std::string& directory, const Sav
     const FileStamp stamp = {about.st_ino, static_cast<uint64_t>(about.st_size),
                              absl::ToUnixNanos(absl::TimeFromTimespec(about.st_mtim))};
     const int64_t changed = absl::ToUnixNanos(absl::TimeFromTimespec(about.st_ctim));
-    const auto [earlier_join, earlier_end] = rule.earlier_start_nanos;
-    const bool is_earlier_save =
-        changed > std::max(earlier_join, rule.arrived_nanos) && changed < earlier_end;
+    const bool is_earlier_save = std::ranges::any_of(rule.earlier_start_nanos, [&](auto time) {
+      return changed > std::max(time.first, rule.arrived_nanos) && changed < time.second;
+    });
     if (changed > (is_output ? rule.arrived_nanos : rule.joined_nanos) || is_earlier_save ||
         rule.known.contains(path)) {
       saved[path] = stamp;

@@ -11,6 +11,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "files/tree.h"
 
@@ -20,8 +21,8 @@ namespace gg {
 struct SavedFilesRule {
   int64_t arrived_nanos = 0;  // Files that have not changed since are the job's input.
   int64_t joined_nanos = 0;   // Files that have not changed since may be downloads.
-  // Files that have last changed in this time were saved by an earlier start on this disk.
-  std::pair<int64_t, int64_t> earlier_start_nanos = {};
+  // Files that have last changed in these times were saved by earlier starts on this disk.
+  std::vector<std::pair<int64_t, int64_t>> earlier_start_nanos = {};
   std::string output = {};  // This directory holds no downloads. It ends in "/"; "" = none.
   std::set<std::string> known = {};    // These files count whenever they were written.
   std::set<std::string> skipped = {};  // The worker writes these files and directories.

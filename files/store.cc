@@ -110,6 +110,11 @@ absl::StatusOr<BlockStore*> FileStore::BlocksHolding(const Artifact& artifact) {
       artifact.name() + " is in a bucket: start gg-coordinator with its --files-bucket");
 }
 
+std::vector<Artifact> FileStore::List(const std::string& job_id) {
+  MutexLock lock(&mu_);
+  return layout_.List(job_id);
+}
+
 std::string FileStore::TokenOf(const std::string& job_id) const {
   return Mac(secret_, {job_id});
 }

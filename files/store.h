@@ -83,6 +83,9 @@ class FileStore {
   // Returns a stored artifact in the form that release 0.4 can Get.
   absl::StatusOr<Artifact> Packed(const Artifact& artifact);
 
+  // Unlike layout().List, it never misses an artifact that is being replaced.
+  std::vector<Artifact> List(const std::string& job_id);
+
   const StoreLayout& layout() const { return layout_; }
   JobLogs& logs() { return logs_; }
 

@@ -297,7 +297,7 @@ grpc::Status FileServiceImpl::ListArtifacts(grpc::ServerContext* context,
   return Serve([&]() -> absl::Status {
     GG_RETURN_IF_ERROR(Authorize(*context, request->access(), wanted, Use::kRead).status());
     GG_ASSIGN_OR_RETURN(const JobFileFacts job, FileFactsOf(*loop_, request->job_id()));
-    std::vector<Artifact> stored = store_->layout().List(request->job_id());
+    std::vector<Artifact> stored = store_->List(request->job_id());
     // Workers of every release restore the newest save that they see.
     if (const std::string& reader = request->access().job_id(); !reader.empty()) {
       GG_ASSIGN_OR_RETURN(const JobFileFacts own, FileFactsOf(*loop_, reader));

@@ -8,10 +8,12 @@
 #include <filesystem>
 #include <memory>
 #include <optional>
+#include <sstream>
 #include <system_error>
 #include <vector>
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
 #include "core/checkpoint_id.h"
@@ -34,6 +36,8 @@ namespace fs = std::filesystem;
 
 constexpr char kInstalledMark[] = ".gossipgrad/unpacked";
 constexpr char kJoinedMark[] = ".gossipgrad/joined";
+constexpr char kEarlierStarts[] = ".gossipgrad/earlier-starts";
+constexpr int64_t kMaxEarlierStartsBytes = 1 << 20;
 constexpr absl::Duration kKeepJobDirectory = absl::Hours(24 * 7);
 constexpr uintmax_t kWantedRoom = uintmax_t{10} << 30;
 constexpr absl::Duration kFileClockTick = absl::Milliseconds(10);
@@ -100,9 +104,17 @@ int64_t MarkJoin(const std::string& job_directory) {
   return std::max(ChangedNanosOf(mark), InputNanosIn(job_directory));
 }
 
-std::pair<int64_t, int64_t> TimeSinceJoin(const std::string& job_directory) {
+std::vector<std::pair<int64_t, int64_t>> NoteEarlierStarts(const std::string& job_directory) {
   const int64_t joined = ChangedNanosOf(fs::path(job_directory) / kJoinedMark);
-  return {joined, joined == 0 ? 0 : absl::ToUnixNanos(absl::Now() - kFileClockTick)};
+  if (joined == 0) return {};
+  const fs::path file = fs::path(job_directory) / kEarlierStarts;
+  std::istringstream lines(platform::ReadFile(file, kMaxEarlierStartsBytes).value_or(""));
+  std::vector<std::pair<int64_t, int64_t>> times;
+  for (int64_t begin = 0, end = 0; lines >> begin >> end;) times.emplace_back(begin, end);
+  if (times.empty() || times.back().first != joined)
+    times.emplace_back(joined, absl::ToUnixNanos(absl::Now() - kFileClockTick));
+  platform::WriteFile(file, absl::StrJoin(times, "\n", absl::PairFormatter(" "))).IgnoreError();
+  return times;
 }
 
 // Workers of one host may get a job in the same tick of the disk's clock.

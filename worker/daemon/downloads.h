@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <string>
 #include <utility>
+#include <vector>
 #include "absl/status/status.h"
 #include "core/spec/job_spec.h"
 #include "files/client.h"
@@ -24,8 +25,8 @@ absl::Status MarkJobStart(const std::string& job_directory);
 int64_t InputNanosIn(const std::string& job_directory);
 // Returns the present time by that clock. Whatever is written afterwards is newer.
 int64_t MarkJoin(const std::string& job_directory);
-// Returns the time from the last MarkJoin until now, or an empty one.
-std::pair<int64_t, int64_t> TimeSinceJoin(const std::string& job_directory);
+// Call it at each start. Returns the times from each earlier MarkJoin until the start after it.
+std::vector<std::pair<int64_t, int64_t>> NoteEarlierStarts(const std::string& job_directory);
 // Returns a plain name that the directory of this job has on no other disk.
 std::string OriginOf(const std::string& job_directory);
 

@@ -85,6 +85,7 @@ absl::Status ScriptFiles::TryToInherit() {
     if (path.starts_with(kAsidePrefix)) set_aside_[path] = entry;
   }
   BeginSuccession();
+  awaits_predecessor_ = !stored.has_value() && options_.rule.joined_nanos != INT64_MAX;
   if (!stored.has_value()) return absl::OkStatus();
   if (stored_origin_ != options_.origin) {
     // On the disk of the files, since they are moved.
@@ -238,8 +239,11 @@ absl::Status ScriptFiles::Upload(Scope scope) {
   const std::string& job_id = options_.client.access.job_id();
   GG_ASSIGN_OR_RETURN(const std::optional<Artifact> stored, FindStored(client, job_id));
   const std::string origin = stored.has_value() ? stored->list(0).name() : stored_origin_;
-  if (origin != stored_origin_ && origin != options_.origin)
-    return absl::AbortedError("another worker has become the writer");
+  if (origin != stored_origin_ && origin != options_.origin) {
+    if (!std::exchange(awaits_predecessor_, false))
+      return absl::AbortedError("another worker has become the writer");
+    stored_origin_ = origin;
+  }
   SetAsideReplaced(files.list());
   Entries unchanged = set_aside_;
   for (const std::string& path : held_back) {

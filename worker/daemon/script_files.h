@@ -71,6 +71,8 @@ class ScriptFiles {
 
   Options options_;
   std::string stored_origin_;  // Of the stored artifact, when it was last seen.
+  // This worker has taken over in mid-run before the first upload, which may still arrive.
+  bool awaits_predecessor_ = false;
   FileTree uploaded_;
   HashedFiles hashed_;  // Of the last upload.
   Entries stored_;      // Likewise.
@@ -79,7 +81,7 @@ class ScriptFiles {
   std::string aside_directory_;
   LogWatch log_watch_;
   uint64_t looks_ = 0;
-  absl::Duration look_time_;
+  absl::Duration look_time_ = absl::Milliseconds(1);  // Never 0, which no doubling would raise.
 };
 
 }  // namespace gg

@@ -108,13 +108,17 @@ absl::Status WorkerTransfers::Begin(const gossipgrad::v1::Assign& assign, const 
                                                              : "";
     }
     assignment_.resume_job = spec.checkpoint.resume_job;
-    assignment_.earlier_start_nanos = TimeSinceJoin(assignment_.job_directory);
     assignment_.checkpoints = RunDirectory(spec, assign.job_id());
     assignment_.drops_checkpoints =
         IsWorkersOwnPath(given.checkpoint.folder) && !HasScheduledCheckpoints(spec.checkpoint);
   }
   has_warned_ = false;
   GG_RETURN_IF_ERROR(PrepareDirectory(spec, may_continue));
+  if (const Assignment job = assignment(); !job.saves_root.empty()) {
+    auto earlier = NoteEarlierStarts(job.job_directory);
+    MutexLock lock(&mu_);
+    assignment_.earlier_start_nanos = std::move(earlier);
+  }
   SetWriter(assign.rank() == 0 && !assign.joins(), may_continue);
   return may_continue();  // A script must not start without the files.
 }

@@ -100,9 +100,9 @@ class WorkerTransfers final : public JobTransfers {
     bool is_ddp = false;
     std::string saves_root;  // The script's files below it travel; "" = none do.
     std::string resume_job;
-    int64_t joined_nanos = 0;                         // As in SavedFilesRule; 0 = not yet.
-    std::pair<int64_t, int64_t> earlier_start_nanos;  // Likewise.
-    std::string checkpoints;                          // The directory of this run's.
+    int64_t joined_nanos = 0;  // As in SavedFilesRule; 0 = not yet.
+    std::vector<std::pair<int64_t, int64_t>> earlier_start_nanos;  // Likewise.
+    std::string checkpoints;                                       // The directory of this run's.
     bool drops_checkpoints =
         false;  // Nobody has asked for them, and the final model replaces them.
     std::shared_ptr<std::atomic<bool>> is_trained = std::make_shared<std::atomic<bool>>(false);
