@@ -183,6 +183,15 @@ def test_a_distributed_sampler_keeps_to_its_own_indices():
     assert sorted(batches) == [[index] for index in range(5)]
 
 
+def test_a_sampler_that_never_repeats_its_order_is_refused():
+    class Unseeded(list):
+        def __iter__(self):
+            return iter(random.Random().sample(range(12), 12))
+
+    with pytest.raises(Error, match="Unseeded does not repeat its order"):
+        read_by(0, 2, range(12), sampler=Unseeded(range(12)))
+
+
 def test_a_sampler_that_shrinks_is_named():
     class Shrinking(list):
         def set_epoch(self, epoch):

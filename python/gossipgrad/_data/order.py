@@ -54,9 +54,10 @@ class Sampled:
             if not draws:
                 raise UsageError(f"the {self._name} gave nothing in epoch {epoch}")
             if self._order is None and repr(draws[:100]) != repr(self._unroll(seed, epoch)[:100]):
-                self._warn(
-                    f"the {self._name} does not repeat its order, so the workers' shares may overlap and leave samples "
-                    "unread. Let it depend only on set_epoch(), or on the generators of torch, random or numpy"
+                raise UsageError(
+                    f"the {self._name} does not repeat its order, so the job would skip or repeat samples when it "
+                    "shares them out or resumes. Let the order depend only on set_epoch(), or on the global generators "
+                    "of torch, random or numpy"
                 )
             if len(draws) > self.length:
                 self._warn(f"the {self._name} gives more than its length of {self.length}, and the rest stays unread")
