@@ -189,7 +189,7 @@ struct Decider {
       return Heard(OnUploadFailed(state, in, now), in.from, {});
     return OfMember(in, [&](const Job& job, Rank rank) {
       if (in.kind() == IncidentKind::kUnmet) return OnUnmet(state, job, rank, in, now);
-      if (in.kind() == IncidentKind::kLockStep) return KeepInLockStep(job, in.detail, now);
+      if (in.kind() == IncidentKind::kLockStep) return KeepInLockStep(state, job, in.detail, now);
       if (in.kind() == IncidentKind::kScript || in.kind() == IncidentKind::kRanks)
         return OnSharedWarning(job, in, now);
       Decision decision = MeetAgain(state, job, rank, in, now);

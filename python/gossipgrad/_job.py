@@ -226,9 +226,10 @@ class Job:
             value: Numbers, strings, small tensors, or plain containers of them.
 
         Returns:
-            The values by rank. If the workers cannot meet, it warns and returns only this worker's.
+            The values by rank, the same on all workers. That of a worker which is lost meanwhile may be missing.
 
         Raises:
+            UsageError: Another worker has continued without the call.
             StateError: The value would need pickle.
         """
         return self._session.gather(value)
@@ -240,9 +241,10 @@ class Job:
             value: Numbers, strings, small tensors, or plain containers of them.
 
         Returns:
-            The writer's value. If the workers cannot meet, it warns and returns only this worker's.
+            The writer's value, or its successor's if the writer is lost meanwhile.
 
         Raises:
+            UsageError: Another worker has continued without the call.
             StateError: The value would need pickle.
         """
         return cast(_Value, self._session.gather(value, "agree")[0])
@@ -312,10 +314,10 @@ class Job:
         A call inside a step, rather than between epochs, keeps the job in lock step: it then waits for stragglers.
 
         Returns:
-            A context manager, which undoes all changes to the model on exit. If no mean can be formed, it warns.
+            A context manager, which undoes all changes to the model on exit.
 
         Raises:
-            UsageError: The script trains or finishes inside the block.
+            UsageError: The script trains or finishes inside the block, or another worker has not entered it.
         """
         return self._session.averaged()
 

@@ -239,7 +239,7 @@ class Worker:
                 self._event("update")
                 self._send(self.update_answer)
             else:
-                assert keys.keys() - {"warnings"} == {"op", "in_step"} and keys["op"] == "average"
+                assert keys.keys() - {"warnings"} == {"op", "in_step", "repeats"} and keys["op"] == "average"
                 self._mix(self.weights)
                 self._event("average")
                 self._send("ok") if self.group else self._send("alone", reason="nobody else came")

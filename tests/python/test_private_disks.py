@@ -50,11 +50,6 @@ def submit_keeps_best(team, slow, *flags):
     return float(bias), writer
 
 
-def warnings_of(team):
-    # A kill within job.averaged() or job.agree() earns the survivor a warning of its own.
-    return [warning for warning in team.events("job", "ScriptWarning") if "this worker's own" not in warning]
-
-
 def test_the_best_model_outlives_its_writer(team, tmp_path):
     (team.project / "out").mkdir()
     (team.project / "out/best.pt").write_text("pulled from an earlier job")
@@ -69,7 +64,7 @@ def test_the_best_model_outlives_its_writer(team, tmp_path):
     assert os.listdir(tmp_path / "out/job-files") == ["earlier-writer-1"]
     # The successor has replaced this one.
     assert os.listdir(tmp_path / "out/job-files/earlier-writer-1/out") == ["last.pt"]
-    assert warnings_of(team) == []
+    assert team.events("job", "ScriptWarning") == []
 
 
 @pytest.mark.parametrize("replaces_machines", [True, pytest.param(False, marks=pytest.mark.long)])
@@ -87,7 +82,7 @@ def test_a_paused_job_resumes_with_its_files_by_default(team, tmp_path, replaces
     assert team.ggctl("logs", "job").count("the best bias is") == 1
     assert load_file(tmp_path / "out/final.safetensors")["bias"].item() == bias
     assert torch.load(tmp_path / "out/best.pt")["bias"].item() == bias
-    assert warnings_of(team) == []
+    assert team.events("job", "ScriptWarning") == []
 
 
 @pytest.mark.long

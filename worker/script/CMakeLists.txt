@@ -7,7 +7,8 @@ gg_library(worker/script
        protocol/declaration.cc protocol/logged_numbers.cc protocol/session.cc
        replica/bucketed_allreduce.cc replica/coded_buckets.cc replica/script_codec.cc replica/script_fresh.cc
        replica/script_replica.cc replica/script_signs.cc replica/shared_arena.cc replica/shared_slots.cc
-       collectives/early_stop.cc collectives/meetings.cc collectives/progress_gossip.cc collectives/script_collectives.cc collectives/state_feed.cc
+       collectives/early_stop.cc collectives/meetings.cc collectives/progress_gossip.cc
+       collectives/repeated_calls.cc collectives/script_collectives.cc collectives/state_feed.cc
        samples/sample_ledger.cc samples/shard_reader.cc
   DEPS core platform core/spec core/metrics kernels model worker/arena worker/samples worker/transport worker/collective
        worker/exchange worker/elastic worker/train

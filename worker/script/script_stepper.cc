@@ -15,6 +15,7 @@
 #include "core/status.h"
 #include "worker/arena/lazy_device.h"
 #include "worker/exchange/finite.h"
+#include "worker/script/collectives/repeated_calls.h"
 #include "worker/script/replica/bucketed_allreduce.h"
 #include "worker/script/replica/coded_buckets.h"
 #include "worker/script/replica/script_codec.h"
@@ -102,7 +103,11 @@ class ScriptStepper final : public Stepper {
     return MakeExchange(std::move(exchange));
   }
 
+  absl::Status EnterView() override { return CompleteInterruptedCalls(shared_); }
+
   absl::StatusOr<EpochShare> BeginEpoch(uint64_t epoch, ExchangeStrategy& exchange) override {
+    GG_RETURN_IF_ERROR(
+        shared_.interrupted);  // after the last epoch, which is reported all the same
     if (std::exchange(shared_.exchange, &exchange) == nullptr) Enter();
     const EpochShare share = reader_.BeginEpoch(epoch);
     if (round_end_.has_value() && share.steps == 0) GG_RETURN_IF_ERROR(round_end_->Run());
@@ -135,6 +140,7 @@ class ScriptStepper final : public Stepper {
         std::min(script_.data_time(), context_.phases->total(Phase::kForward) - computed));
     if (IsCheckDue()) GG_RETURN_IF_ERROR(CheckWeights());
     const size_t samples = reader_.EndStep(*stats);
+    GG_RETURN_IF_ERROR(shared_.interrupted);
     stop_.Reach(reader_.next());
     const std::optional<double> loss = LossIn(script_.logged().newest());
     step_metrics_.Count(samples, loss, view_.clock->Now() - begin);
@@ -273,10 +279,12 @@ class ScriptStepper final : public Stepper {
       if (absl::IsAborted(met)) return met;
     }
     shared_.history.met_after_epoch = false;
+    shared_.history.of_calls.has_ended_epoch = true;
     shared_.Reach(end, Place::kEvaluation);
     GG_RETURN_IF_ERROR(script_.Answer(
         {"epoch_end", {{"epoch", reader_.epoch()}, {"rank", view_.rank}, {"size", view_.size}}}));
     GG_RETURN_IF_ERROR(collectives_.AwaitNext());
+    if (!shared_.interrupted.ok()) return absl::OkStatus();
     shared_.Reach(end, Place::kEvaluated);
     // Often one rank alone evaluates or saves between epochs. Partners do not wait for an idle
     // worker, so they would train on without it. Whoever is missing is the coordinator's business.
@@ -311,9 +319,13 @@ class ScriptStepper final : public Stepper {
     context_.phases->Enter(Phase::kForward);
     script_.logged().SetEpoch(reader_.epoch());
     shared_.history.in_round = true;
-    GG_RETURN_IF_ERROR(script_.Answer(StepAnswer()));
+    ScriptFrame answer = StepAnswer();
+    GG_RETURN_IF_ERROR(script_.Answer(answer));
+    shared_.history.of_calls.NoteStep(std::move(answer.keys));
     if (gradients_) {
       GG_RETURN_IF_ERROR(AwaitGradients());
+      // A member that has passed the call must not complete a mean that this script never applies.
+      if (view_.exchange.waits_for_all) GG_RETURN_IF_ERROR(shared_.interrupted);
       if (!script_.parked_in(ScriptRequest::kUpdate))
         std::ranges::fill(shared_.parts.arena->gradients(), 0.0f);
       shared_.Reach(
@@ -357,6 +369,7 @@ class ScriptStepper final : public Stepper {
     const uint64_t begin = context_.plan.BeginOf(reader_.epoch());
     return {"step",
             {{"step", reader_.step()},
+             {"highest_step", shared_.history.of_calls.highest_step},
              {"epoch", reader_.epoch()},
              {"within",
               {reader_.position() - begin, reader_.next() - begin, reader_.end_of_epoch() - begin}},
@@ -387,7 +400,8 @@ class ScriptStepper final : public Stepper {
       return AwaitEndOfStep();
     }
     const auto nonzero = [](float value) { return value != 0; };
-    if (gradients_ && !warned_ && std::ranges::any_of(shared_.parts.arena->gradients(), nonzero)) {
+    if (gradients_ && !warned_ && shared_.interrupted.ok() &&
+        std::ranges::any_of(shared_.parts.arena->gradients(), nonzero)) {
       warned_ = true;
       view_.reporter->OnDataWarning(absl::StrCat(
           "the script of rank ", view_.rank, " computed no gradient in step ", reader_.step(),

@@ -284,6 +284,10 @@ Trainer::Exit Trainer::Train() {
 
 absl::Status Trainer::Enter() {
   Standing& own = state_.standing;
+  if (resumed()) {
+    const PhaseTimer::Scope scope(phases_, Phase::kCommWait);
+    GG_RETURN_IF_ERROR(Annotate(stepper_->EnterView(), "entering the view"));
+  }
   if (entry_ != nullptr) {
     const PhaseTimer::Scope scope(phases_, Phase::kCommWait);
     // The others train on while a joining worker gets its model.

@@ -5,7 +5,8 @@
 //
 // The trainer calls a stepper in this order, and may leave the view between any two calls:
 //
-//   MakeStrategy; for each epoch { BeginEpoch; Step...; EndEpoch; [Evaluate]; CloseEpoch };
+//   MakeStrategy; [EnterView];
+//   for each epoch { BeginEpoch; Step...; EndEpoch; [Evaluate]; CloseEpoch };
 //   EndTraining; Finish; Release
 //
 // An epoch with no steps left gets only BeginEpoch and CloseEpoch. Steps are positions
@@ -114,6 +115,9 @@ class Stepper {
   // Gives `exchange` its calls to the optimizer, and makes the strategy of it.
   virtual absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeStrategy(
       ExchangeContext exchange) = 0;
+
+  // On all members after a rendezvous, before models are handed over or merged.
+  virtual absl::Status EnterView() { return absl::OkStatus(); }
 
   // `exchange` is the same for all epochs, and is destroyed before the stepper.
   virtual absl::StatusOr<EpochShare> BeginEpoch(uint64_t epoch, ExchangeStrategy& exchange) = 0;

@@ -230,6 +230,13 @@ struct TuningChange {
   std::vector<JobNote> notes;
 };
 
+void ReturnToLockStep(TuningChange& next, absl::Time now) {
+  next.tuning.exchange.shares.clear();
+  next.tuning.hides_latency = false;
+  next.notes.push_back(
+      {now, false, "LockStep", "the workers return to lock step, which their script needs", ""});
+}
+
 TuningChange NextTuning(const ClusterState& state, const Job& job, const Findings& found,
                         absl::Time now) {
   TuningChange next = {job.tuning, {}};
@@ -262,9 +269,7 @@ TuningChange NextTuning(const ClusterState& state, const Job& job, const Finding
            job.members[found.straggler].worker.worker_id);
     }
   } else if (job.watch.needs_lock_step) {
-    shares.clear();
-    next.tuning.hides_latency = false;
-    note("LockStep", "the workers return to lock step, which their script needs");
+    ReturnToLockStep(next, now);
   } else if (!next.tuning.hides_latency && now >= job.watch.calm_since + calm) {
     shares.clear();
     note("LockStep", absl::StrCat("the workers have been equally fast for ",
@@ -345,14 +350,19 @@ Decision RetuneJob(const ClusterState& state, const Job& job, absl::Time now) {
 
 }  // namespace
 
-Decision KeepInLockStep(const Job& job, const std::string& why, absl::Time now) {
+Decision KeepInLockStep(const ClusterState& state, const Job& job, const std::string& why,
+                        absl::Time now) {
   Decision decision;
-  if (job.watch.needs_lock_step) return decision;
-  TuningWatch watch = job.watch;
-  watch.needs_lock_step = true;
-  decision.events.emplace_back(event::TuningWatched{job.id, watch});
-  Record(job, {now, false, "LockStepNeeded", why, ""}, &decision);
-  return decision;
+  if (!job.watch.needs_lock_step) {
+    TuningWatch watch = job.watch;
+    watch.needs_lock_step = true;
+    decision.events.emplace_back(event::TuningWatched{job.id, watch});
+    Record(job, {now, false, "LockStepNeeded", why, ""}, &decision);
+  }
+  if (!job.tuning.exchange.no_wait() || !Trains(job.state) || IsUnsettled(job)) return decision;
+  TuningChange next = {job.tuning, {}};
+  ReturnToLockStep(next, now);
+  return Then(decision, ChangeTuning(state, job, std::move(next), now));
 }
 
 Decision Retune(const ClusterState& state, absl::Time now) {

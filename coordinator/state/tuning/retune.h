@@ -16,8 +16,10 @@ namespace gg {
 // Part of Tick. Also gives a link-bound job that cannot be tuned, or only beyond its max_loss_gap,
 // its one piece of advice.
 Decision Retune(const ClusterState& state, absl::Time now);
-// The job's script cannot do without lock step, as `why` says. Retune then ends a no-wait view.
-Decision KeepInLockStep(const Job& job, const std::string& why, absl::Time now);
+// The job's script cannot do without lock step, as `why` says. Ends a no-wait view at once, since
+// the script may be waiting for that.
+Decision KeepInLockStep(const ClusterState& state, const Job& job, const std::string& why,
+                        absl::Time now);
 
 }  // namespace gg
 

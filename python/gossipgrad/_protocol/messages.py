@@ -8,7 +8,7 @@ from typing import Any, Literal, TypedDict
 
 VERSION = 4
 RequestOp = Literal["open", "gather", "next", "bucket", "mix", "update", "average", "finish", "log", "error"]
-AnswerOp = Literal["opened", "step", "epoch_end", "done", "gathered", "alone", "ok", "abandoned"]
+AnswerOp = Literal["opened", "step", "epoch_end", "done", "gathered", "alone", "again", "ok", "abandoned"]
 CallOp = Literal[
     "fetch", "evict", "attach", "slot", "fresh", "signs", "get_state", "set_state", "measure", "save", "load", "locate"
 ]
@@ -84,6 +84,7 @@ class Request(Plan, total=False):
     saves_on_notice: bool
     # gather, average
     in_step: bool
+    repeats: bool
     # bucket
     ready: int
     needed: int
@@ -146,6 +147,7 @@ class Message(Hello, total=False):
     scratch: int
     # step, epoch_end
     step: int
+    highest_step: int
     epoch: int
     steps_per_epoch: int
     total_steps: int
@@ -161,8 +163,12 @@ class Message(Hello, total=False):
     signs: bool
     # gathered
     sizes: list[int]
+    # gathered; ok, after average
+    late: bool
+    kept: bool
     # alone, stop
     reason: str
+    skipped: bool
     # ok, after bucket
     done: int
     # ok, after mix

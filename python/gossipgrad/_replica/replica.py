@@ -162,9 +162,8 @@ class Replica:
             self.copies.after_mixing(self._shared)
         torch.clear_autocast_cache()
 
-    @contextlib.contextmanager
-    def restored(self) -> Iterator[Callable[[], None]]:
-        """Undoes on exit, and on request, whatever was done to the tensors."""
+    def backup(self) -> Callable[[], None]:
+        """Returns a function that undoes whatever is done to the tensors from here on."""
         self.publish()
         masters, iterates = self.followers()
         own = {**self._tensors, **self._shared}.values()
@@ -175,10 +174,7 @@ class Replica:
             backup.restore()
             self.adopt()
 
-        try:
-            yield undo
-        finally:
-            undo()
+        return undo
 
     def load(self, file: files.Reader, check: bool) -> None:
         require_shapes("the model", file.shapes, self.stored())

@@ -118,7 +118,7 @@ class _Resumed:
             opened, descriptor = saved["opened"]
             self._warnings = keys.get("warnings", [])
             self._answers = [Frame(opened, descriptor=descriptor)]
-        elif op == "gather" and self._steps == 0:
+        elif op in ("gather", "average") and (self._steps == 0 or (self._steps == 1 and saved["after"])):
             self._answers = [Frame({"op": "alone", "reason": "the script was started again"})]
         elif op == "next" and self._steps == 1:
             self._answers = [self._load(), Frame(saved["step"], bytearray(saved["shard"]))]

@@ -31,6 +31,7 @@ from .._state.clock import Clock
 from .._state.script_state import Script, State
 from . import adapter_hint, data_traits
 from .call_handler import Calls
+from .collective_calls import CollectiveCalls
 from .grace import Grace
 from .mixing import Mixing
 from .succession import Succession
@@ -66,11 +67,11 @@ class Session:
         self.end_loop: Callable[[], None] = lambda: None  # one whose last batches a prefetcher has taken
         self.serve_ending_worker: Callable[[], None] = lambda: None  # before an exiting script moves its model
         self.device = torch.device("cpu")  # for tensors that come from the device of another worker
-        self._options: tuple[torch.device | str, bool | None] = "cpu", None  # of the present collect()
+        self._options: tuple[torch.device | str, bool | None, bool] = "cpu", None, False  # of the present collect()
         self.may_exit = False  # the script has left its loop for good, if it exits now
         self.knows_rank = False  # the script has read job.rank or job.seed, so its data may differ on purpose
         self._steps = count()  # of this process, beside other workers
-        self._averaging = False  # which may be so in any phase before DONE
+        self._collective_calls = CollectiveCalls(worker, lambda: self.state.replica)
         self.grace_ends: Callable[[], float | None] = lambda: None  # As Signals.grace_ends().
         self._is_leaving = False  # The script has left its loop after SIGTERM.
         worker.on_stopped = self._begin_grace
@@ -264,9 +265,9 @@ class Session:
         self.succession.follow()
         return answer
 
-    def _average_iterates(self) -> None:
+    def _average_iterates(self, repeats: bool = False) -> None:
         places, self.state.drifting = self.state.drifting, []
-        self.state.replica.copies.average(places, self.collect)
+        self.state.replica.copies.average(places, lambda piece: self.collect(piece, repeats=repeats))
 
     def stop(self) -> None:
         """Ends the training of all workers here, with their mean. finish() must still follow.
@@ -380,7 +381,7 @@ class Session:
         return last
 
     def gather(self, value: Any, method: str = "gather") -> list[Any]:
-        if (values := self.collect(value, self.device, first_only=method == "agree")) is None:
+        if (values := self.collect(value, self.device, first_only=method == "agree", repeats=True)) is None:
             self.worker.warn(f"job.{method}() has only this worker's own value: {self.why_alone}")
         elif self.at_round_end and self._gathers.came_late:
             self.worker.warn(f"job.{method}() lacks the values of the workers that had passed that call")
@@ -391,15 +392,23 @@ class Session:
         return self._gathers.why_alone
 
     def collect(
-        self, value: Any, device: torch.device | str = "cpu", first_only: bool = False, in_step: bool | None = None
+        self,
+        value: Any,
+        device: torch.device | str = "cpu",
+        first_only: bool = False,
+        in_step: bool | None = None,
+        repeats: bool = False,
     ) -> list[Any] | None:
-        """The values of the workers that have come; None if they cannot meet. `in_step` asks for lock step."""
-        self._options = device, in_step
+        """The values of the workers that have come; None if they cannot meet. `in_step` asks for lock step.
+
+        A call that `repeats` outlasts a change of members or tuning, as every call between rounds does.
+        """
+        self._options = device, in_step, repeats
         try:
             between_rounds = self.at_round_end
             values = self._gathers.between_rounds(value, first_only) if between_rounds else self._gathers.plain(value)
         finally:
-            self._options = "cpu", None
+            self._options = "cpu", None, False
         self.succession.follow()
         return values
 
@@ -407,9 +416,13 @@ class Session:
         if self.phase is Phase.CATCHING_UP:
             self._gathers.why_alone = _BEHIND
             return None
-        device, in_step = self._options
+        device, in_step, repeats = self._options
         in_step = self.phase is Phase.IN_STEP if in_step is None else in_step
-        answer = self.worker.request({"op": "gather", "in_step": in_step}, "gathered", "alone", blob=file)
+        if repeats and self.clock.plan and not self.at_round_end:
+            answer = self._collective_calls.gather(in_step, file)
+            self._check_answer(answer.keys, "job.gather() or job.agree()")
+        else:
+            answer = self.worker.request({"op": "gather", "in_step": in_step}, "gathered", "alone", blob=file)
         if self.clock.between_rounds:  # a new view may have averaged again
             with torch.inference_mode(False):
                 self.state.replica.mirror.flush()
@@ -417,9 +430,16 @@ class Session:
             self._gathers.why_alone, self.worker.rank = answer.keys["reason"], answer.keys.get("rank", self.worker.rank)
             return None
         sizes = answer.keys["sizes"]
-        self._set_members(answer.keys["rank"], len(sizes))
+        self._set_members(answer.keys["rank"], answer.keys.get("size", len(sizes)))
         parts = [answer.blob[end - size : end] for size, end in zip(sizes, accumulate(sizes))]
         return [safetensors.loads(part, device) if part else None for part in parts]
+
+    def _check_answer(self, answer: Message, call: str) -> None:
+        # After a fault, the workers of a correct script may be at different steps.
+        if answer.get("skipped") and not (self.clock.disturbed or self.worker.hello.get("joins")):
+            raise UsageError(f"all workers must call {call} at the same step, but {answer['reason']}")
+        if answer.get("late"):
+            self.worker.warn(f"{call} lacks the workers that had passed that call while this one was cut off")
 
     def unite(self) -> bool:
         """Inside a step, replaces the weights by the workers' mean for good. False if they cannot meet."""
@@ -431,22 +451,22 @@ class Session:
 
     @contextlib.contextmanager
     def averaged(self) -> Iterator[None]:
-        if self.done or self._averaging or not self.clock.plan or not self.state.begun or self.clock.between_rounds:
+        calls = self._collective_calls
+        if self.done or calls.is_averaging or not self.clock.plan or not self.state.begun or self.clock.between_rounds:
             yield
             return
-        with self.state.replica.restored() as undo:
+        with calls.keeping_own_weights():
             answer: Message = {"op": "alone", "reason": _BEHIND}
             if self.phase is not Phase.CATCHING_UP:
-                answer = self._exchange({"op": "average", "in_step": self.phase is Phase.IN_STEP}, "ok", "alone").keys
+                answer = calls.average(self.phase is Phase.IN_STEP)
+            self._check_answer(answer, "job.averaged()")
+            if "rank" in answer:
+                self._set_members(answer["rank"], answer["size"])
+                self.succession.follow()
             if answer["op"] == "alone":
-                undo()  # a part may be the mean
                 self.worker.warn(f"job.averaged() has this worker's own weights, not the mean: {answer['reason']}")
-            self._average_iterates()
-            self._averaging = True
-            try:
-                yield
-            finally:
-                self._averaging = False
+            self._average_iterates(repeats=True)
+            yield
 
     def _end_step(self, op: Literal["next", "finish"], *answers: AnswerOp) -> Frame:
         worker, state, clock, stepped = self.worker, self.state, self.clock, self.phase is Phase.IN_STEP
@@ -558,7 +578,7 @@ class Session:
         return answer.keys
 
     def _require_own_weights(self) -> None:
-        if self._averaging:
+        if self._collective_calls.is_averaging:
             raise UsageError("the script trains or finishes inside `with job.averaged()`, which undoes that on exit")
 
     def _exchange(self, keys: Request, *answers: AnswerOp) -> Frame:

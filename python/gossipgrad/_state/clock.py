@@ -52,7 +52,10 @@ class Clock:
             self._follow_rounds(self.rounds, keys)
         else:
             self._follow_epochs(keys)
-        self._passed = self.step - 1 if self._view is None else self._highest
+        if self._view is None:  # Where a worker joins, every() must be true in the same steps as on the others.
+            of_members = -1 if self.in_rounds else keys.get("highest_step", -1)
+            self._highest = self.step - 1 if of_members < 0 else of_members
+        self._passed = self._highest
         self._highest = max(self._highest, self.step)
         self._view, self.between_rounds = keys["view"], False
 

@@ -16,6 +16,7 @@
 #include "worker/exchange/collective_numbers.h"
 #include "worker/exchange/finite.h"
 #include "worker/transport/member_name.h"
+#include "worker/transport/sub_group.h"
 #include "worker/transport/trade_steps.h"
 
 namespace gg {
@@ -29,10 +30,12 @@ constexpr uint64_t kFinalMeeting = uint64_t{1} << 57;
 constexpr uint64_t kExitedMeeting = uint64_t{1} << 58;
 // The collective numbers of one meeting.
 constexpr uint64_t kArrivalPass = 0, kConfirmationPass = 1, kMeanPass = 2, kStopPass = 3;
-constexpr uint64_t kGatherPass = 4;
-static_assert(kGatherPass < trade_steps::kPerMeeting);
+constexpr uint64_t kGatherPass = 4, kPairPass = 5;
+static_assert(kPairPass < trade_steps::kPerMeeting);
 static_assert(kExitedMeeting * trade_steps::kPerMeeting <= trade_steps::kFirstStatePost);
 constexpr absl::Duration kMeetingPoll = absl::Milliseconds(50);
+// The gossip that a member has moved on may overtake its last message.
+constexpr absl::Duration kOvertakingTime = absl::Seconds(5);
 constexpr size_t kMaxMembersNamed = 4;
 
 // A group with all its messages on Channel::kTrade. It lives until its last operation has ended.
@@ -91,9 +94,18 @@ void ScriptMeetings::MoveTo(uint64_t meeting) {
   gossip_.Raise(ProgressGossip::kMeeting, meeting_);
 }
 
-absl::Status ScriptMeetings::CheckAllCanCome(uint64_t slack) {
+bool ScriptMeetings::AnyIsInterrupted() const {
+  return std::ranges::max(gossip_.Values(ProgressGossip::kInterrupted)) > 0;
+}
+
+absl::Status ScriptMeetings::CheckNotAborted() {
   GG_RETURN_IF_ERROR(mean_.aborted());
-  GG_RETURN_IF_ERROR(may_continue_());
+  if (has_fallback_ && AnyIsInterrupted()) return absl::UnavailableError("a member is missing");
+  return may_continue_();
+}
+
+absl::Status ScriptMeetings::CheckAllCanCome(uint64_t slack) {
+  GG_RETURN_IF_ERROR(CheckNotAborted());
   const std::string past =
       MembersWhere(group_->view(), gossip_.Values(ProgressGossip::kMeeting),
                    [&](uint64_t meeting) { return meeting > meeting_ + slack; });
@@ -141,24 +153,36 @@ absl::Status ScriptMeetings::Assemble(absl::Duration timeout) {
   return Barrier(kConfirmationPass, timeout);
 }
 
-void ScriptMeetings::Leave() {
+bool ScriptMeetings::IsInterruption(const absl::Status& error) {
+  if (error.ok()) return false;
+  if (!mean_.aborted().ok() || !may_continue_().ok()) return true;
+  if (absl::IsUnavailable(error) || absl::IsDeadlineExceeded(error)) return true;
+  return absl::IsFailedPrecondition(error) && AnyIsInterrupted();
+}
+
+void ScriptMeetings::AnnounceInterruption() {
+  gossip_.Raise(ProgressGossip::kInterrupted, 1);
+}
+
+void ScriptMeetings::Leave(const absl::Status& outcome) {
+  if (IsInterruption(outcome)) AnnounceInterruption();
   MoveTo(meeting_ + 1);
   group_->Expire(Channel::kTrade, meeting_ * trade_steps::kPerMeeting);
 }
 
-absl::Status ScriptMeetings::Mean(Device& device, ParamArena& arena, absl::Duration timeout) {
-  GG_RETURN_IF_ERROR(Assemble(timeout));
+absl::Status ScriptMeetings::Mean(PeerGroup& group, Device& device, ParamArena& arena,
+                                  absl::Duration timeout) {
   const Flat weights = arena.weights(), buffers = arena.buffers();
   if (AveragesInPieces(device, arena)) {
     BlockingMean::Outcome outcome;
     const PiecewiseMean pieces{
-        mean_, device, *group_, clock_, meeting_ * trade_steps::kPerMeeting + kMeanPass, timeout};
+        mean_, device, group, clock_, meeting_ * trade_steps::kPerMeeting + kMeanPass, timeout};
     const absl::Status status = pieces.Run({weights, buffers}, outcome).status();
     return IsDiverged(status) ? absl::AbortedError(status.message()) : status;
   }
   for (const Flat part : {weights, buffers}) GG_RETURN_IF_ERROR(MakeCurrent(device, {}, part));
   GG_ASSIGN_OR_RETURN(const Flat values,
-                      mean_.Prepare(device, *group_, weights.size() + buffers.size()));
+                      mean_.Prepare(device, group, weights.size() + buffers.size()));
   std::ranges::copy(buffers, std::ranges::copy(weights, values.begin()).out);
   GG_RETURN_IF_ERROR(
       mean_.Run(clock_, meeting_ * trade_steps::kPerMeeting + kMeanPass, clock_.Now() + timeout)
@@ -170,9 +194,22 @@ absl::Status ScriptMeetings::Mean(Device& device, ParamArena& arena, absl::Durat
 }
 
 absl::Status ScriptMeetings::Average(Device& device, ParamArena& arena, absl::Duration timeout) {
-  absl::Status status = Mean(device, arena, timeout);
+  absl::Status status = Assemble(timeout);
+  if (status.ok()) status = Mean(*group_, device, arena, timeout);
   mean_.Release();
-  Leave();
+  Leave(status);
+  return status;
+}
+
+absl::Status ScriptMeetings::AverageAmong(const std::vector<Rank>& members, Device& device,
+                                          ParamArena& arena, absl::Duration timeout) {
+  absl::Status status;
+  if (std::ranges::contains(members, group_->self())) {
+    GG_ASSIGN_OR_RETURN(std::shared_ptr<SubGroup> some, SubGroup::Create(*group_, members, {}));
+    status = Mean(*subgroups_.emplace_back(std::move(some)), device, arena, timeout);
+    mean_.Release();
+  }
+  Leave(status);
   return status;
 }
 
@@ -180,7 +217,7 @@ absl::StatusOr<std::vector<std::string>> ScriptMeetings::Gather(std::string own,
                                                                 absl::Duration timeout) {
   const absl::Status assembled = Assemble(timeout);
   if (assembled.ok()) return GatherAtOnce(std::move(own), timeout);
-  Leave();
+  Leave(assembled);
   return assembled;
 }
 
@@ -188,17 +225,67 @@ absl::StatusOr<std::vector<std::string>> ScriptMeetings::GatherAtOnce(std::strin
                                                                       absl::Duration timeout) {
   absl::StatusOr<std::vector<std::string>> all =
       AllGather(*group_, clock_, meeting_ * trade_steps::kPerMeeting + kGatherPass, std::move(own),
-                timeout, [this] {
-                  const absl::Status aborted = mean_.aborted();
-                  return aborted.ok() ? may_continue_() : aborted;
-                });
-  Leave();
+                timeout, [this] { return CheckNotAborted(); });
+  Leave(all.status());
   return all;
+}
+
+absl::StatusOr<ScriptMeetings::Survivors> ScriptMeetings::GatherAmongSurvivors(
+    const std::string& own, absl::Duration timeout) {
+  has_fallback_ = true;
+  const absl::Status assembled = Assemble(timeout);
+  absl::StatusOr<std::vector<std::string>> all =
+      assembled.ok() ? AllGather(*group_, clock_, meeting_ * trade_steps::kPerMeeting + kGatherPass,
+                                 own, timeout, [this] { return CheckNotAborted(); })
+                     : assembled;
+  has_fallback_ = false;
+  absl::StatusOr<Survivors> survivors;
+  if (all.ok()) {
+    survivors = Survivors{*std::move(all), group_->self()};
+  } else if (IsInterruption(all.status()) && !absl::IsDeadlineExceeded(all.status())) {
+    AnnounceInterruption();
+    survivors = GatherInPairs(own, timeout);
+  } else {
+    survivors = all.status();
+  }
+  Leave(survivors.status());
+  return survivors;
+}
+
+// All take their peers in rising order, so no two wait for each other.
+absl::StatusOr<ScriptMeetings::Survivors> ScriptMeetings::GatherInPairs(const std::string& own,
+                                                                        absl::Duration timeout) {
+  Survivors survivors;
+  const Rank self = group_->self();
+  for (Rank peer = 0; peer < group_->view().size(); ++peer) {
+    if (peer == self) {
+      survivors.self = static_cast<Rank>(survivors.parts.size());
+      survivors.parts.push_back(own);
+      continue;
+    }
+    GG_ASSIGN_OR_RETURN(const std::shared_ptr<SubGroup> pair,
+                        SubGroup::Create(*group_, {self, peer}, {}));
+    absl::Time last_here = clock_.Now();
+    const auto may_wait = [&] {
+      if (gossip_.Values(ProgressGossip::kMeeting)[static_cast<size_t>(peer)] <= meeting_)
+        last_here = clock_.Now();
+      if (clock_.Now() < last_here + kOvertakingTime) return may_continue_();
+      return absl::FailedPreconditionError(
+          absl::StrCat(MemberName(group_->view(), peer), " continued without that call"));
+    };
+    absl::StatusOr<std::vector<std::string>> both = AllGather(
+        *pair, clock_, meeting_ * trade_steps::kPerMeeting + kPairPass, own, timeout, may_wait);
+    if (absl::IsUnavailable(both.status())) continue;
+    GG_RETURN_IF_ERROR(both.status());
+    survivors.parts.push_back(std::move(both->back()));
+  }
+  return survivors;
 }
 
 absl::Status ScriptMeetings::AwaitAll(absl::Duration timeout, OnStall on_stall) {
   absl::Status status =
       Barrier(kArrivalPass, timeout, /*while_others_move=*/true, std::move(on_stall));
+  if (IsInterruption(status)) AnnounceInterruption();
   MoveTo(meeting_ + 1);
   return status;
 }

@@ -40,10 +40,20 @@ class ScriptMeetings {
 
   // Replaces weights and buffers by the members' mean. After an error, a part of them may be.
   absl::Status Average(Device& device, ParamArena& arena, absl::Duration timeout);
+  // Likewise for the mean of some `members`, where all have just met. The others must call it too,
+  // and return at once.
+  absl::Status AverageAmong(const std::vector<Rank>& members, Device& device, ParamArena& arena,
+                            absl::Duration timeout);
   // The bytes of all members, by rank.
   absl::StatusOr<std::vector<std::string>> Gather(std::string own, absl::Duration timeout);
   // Likewise, where all members have just met.
   absl::StatusOr<std::vector<std::string>> GatherAtOnce(std::string own, absl::Duration timeout);
+  // As Gather, for after the training, when no view follows: it leaves out the members that are lost.
+  struct Survivors {
+    std::vector<std::string> parts;
+    Rank self = 0;  // among them
+  };
+  absl::StatusOr<Survivors> GatherAmongSurvivors(const std::string& own, absl::Duration timeout);
   // Waits until all members are here. The timeout begins again whenever one of them takes a step.
   // `on_stall` is told once who is missing, if none has taken one for kStallTime.
   static constexpr absl::Duration kStallTime = absl::Minutes(1);
@@ -51,6 +61,11 @@ class ScriptMeetings {
   absl::Status AwaitAll(absl::Duration timeout, OnStall on_stall = nullptr);
   // Waits until all members have stopped here.
   absl::Status AgreeToStop(absl::Duration timeout);
+
+  // Whether a meeting that has failed with this error may succeed in another view.
+  bool IsInterruption(const absl::Status& error);
+  // This member moves on without a meeting, but the others must not take that for its script's fault.
+  void AnnounceInterruption();
 
   // Stopping without an agreement: this member comes to no more meetings, and asks the others to
   // take no step from `step` on.
@@ -69,20 +84,25 @@ class ScriptMeetings {
 
  private:
   void MoveTo(uint64_t meeting);
-  void Leave();
+  void Leave(const absl::Status& outcome);
   // The timeout applies to silence if `while_others_move`.
   absl::Status Barrier(uint64_t pass, absl::Duration timeout, bool while_others_move = false,
                        OnStall on_stall = nullptr);
   std::string MembersBehind() const;
+  bool AnyIsInterrupted() const;
+  absl::Status CheckNotAborted();
+  absl::StatusOr<Survivors> GatherInPairs(const std::string& own, absl::Duration timeout);
   absl::Status Assemble(absl::Duration timeout);
   absl::Status CheckAllCanCome(uint64_t slack);  // the meetings that a member may be ahead
-  absl::Status Mean(Device& device, ParamArena& arena, absl::Duration timeout);
+  absl::Status Mean(PeerGroup& group, Device& device, ParamArena& arena, absl::Duration timeout);
 
   const std::shared_ptr<PeerGroup> group_;
   ProgressGossip& gossip_;
   Clock& clock_;
   const std::function<absl::Status()> may_continue_;
-  uint64_t meeting_ = 0;  // the next one that this member can come to
+  uint64_t meeting_ = 0;       // the next one that this member can come to
+  bool has_fallback_ = false;  // the present meeting ends once any member is interrupted
+  std::vector<std::shared_ptr<PeerGroup>> subgroups_;  // which a failed mean may still use
   BlockingMean mean_;
 };
 

@@ -22,8 +22,9 @@ namespace gg {
 class ProgressGossip {
  public:
   enum Topic : size_t {
-    kShared,   // the ReadMark of the steps whose effect has reached other members
-    kMeeting,  // the first meeting that the member can still come to (meetings.h)
+    kShared,       // the ReadMark of the steps whose effect has reached other members
+    kMeeting,      // the first meeting that the member can still come to (meetings.h)
+    kInterrupted,  // 1 once a meeting of the member was interrupted
     kTopics,
   };
   static constexpr absl::Duration kInterval = absl::Milliseconds(200);

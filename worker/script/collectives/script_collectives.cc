@@ -32,14 +32,22 @@ absl::Status ScriptCollectives::Await(bool last_bare_step) {
           "framework inside its training loop, so the job stays in lock step and waits for "
           "stragglers; call it between epochs or rounds to avoid that");
     }
-    absl::StatusOr<ScriptFrame> answer =
-        AloneAnswer("the workers were not in lock step; the job now returns to it");
+    constexpr char kNoLockStep[] = "the workers were not in lock step; the job now returns to it";
+    absl::StatusOr<ScriptFrame> answer = AloneAnswer(kNoLockStep);
     const auto meet = [&] {
-      if (!needs_lock_step || !shared_.no_wait()) answer = Meet();
+      if (!needs_lock_step || !shared_.no_wait()) {
+        answer = Meet();
+      } else if (script.in_repeated_call()) {
+        shared_.meetings->AnnounceInterruption();
+        shared_.interrupted = absl::AbortedError(kNoLockStep);
+      }
     };
     // A member that has not skipped this step's update waits for ours, and not in the meeting.
     shared_.mixing == nullptr ? meet() : shared_.mixing->WhileAway(meet);
     GG_RETURN_IF_ERROR(answer.status());
+    if (!shared_.interrupted.ok()) return script.AskAgain(shared_.context.may_finish);
+    if (script.in_repeated_call() && answer->op != "alone")
+      shared_.history.of_calls.NoteCall(*answer);
     GG_RETURN_IF_ERROR(script.Answer(*answer));
   }
 }
@@ -89,15 +97,41 @@ absl::StatusOr<ScriptFrame> ScriptCollectives::Meet() {
     // The others may wait for the whole of an evaluation.
     const absl::StatusOr<std::vector<std::string>> all =
         shared_.alone() ? std::vector{own} : shared_.meetings->Gather(own, shared_.step_timeout());
-    return all.ok() ? GatheredAnswer(*all, shared_.view.rank) : AloneAnswer(all.status().message());
+    return all.ok() ? GatheredAnswer(*all, shared_.view.rank) : OnFailure(all.status());
   }
   if (shared_.alone()) return ScriptFrame{"ok"};
-  const absl::Status averaged = shared_.meetings->Average(
-      *shared_.parts.device, *shared_.parts.arena, shared_.collective_timeout());
-  if (!averaged.ok()) return AloneAnswer(averaged.message());
-  // The weights are the mean even if this fails.
-  if (const absl::Status taken = Broadcast("unmixed"); absl::IsInvalidArgument(taken)) return taken;
-  return ScriptFrame{"ok"};
+  const bool repeats = shared_.script.in_repeated_call();
+  const absl::Status averaged =
+      shared_.meetings->Average(*shared_.parts.device, *shared_.parts.arena,
+                                repeats ? shared_.step_timeout() : shared_.collective_timeout());
+  if (!averaged.ok()) return OnFailure(averaged);
+  // The weights are the mean even if this fails. Only its success shows that the others' are too.
+  const absl::Status taken = Broadcast("unmixed");
+  if (absl::IsInvalidArgument(taken)) return taken;
+  if (!repeats || !shared_.meetings->IsInterruption(taken)) return ScriptFrame{"ok"};
+  shared_.history.of_calls.holds_mean = true;
+  return OnFailure(taken);
+}
+
+ScriptFrame ScriptCollectives::OnFailure(const absl::Status& why) {
+  ScriptFrame answer = AloneAnswer(why.message());
+  if (!shared_.script.in_repeated_call()) return answer;
+  if (shared_.meetings->IsInterruption(why)) {
+    // With kUnavailable, the worker asks for a new view even if no member is lost.
+    shared_.interrupted = absl::IsAborted(why) ? why : absl::UnavailableError(why.message());
+  }
+  answer.keys["skipped"] =
+      absl::IsFailedPrecondition(why) && !shared_.meetings->AnnouncedStop().has_value();
+  return answer;
+}
+
+absl::StatusOr<ScriptFrame> ScriptCollectives::MeetAfterTraining() {
+  const ScriptFrame& request = shared_.script.request();
+  if (shared_.alone() || !request.keys.contains("repeats")) return Meet();
+  const absl::StatusOr<ScriptMeetings::Survivors> survivors =
+      shared_.meetings->GatherAmongSurvivors(request.blob, shared_.step_timeout());
+  return survivors.ok() ? GatheredAnswer(survivors->parts, survivors->self)
+                        : AloneAnswer(survivors.status().message());
 }
 
 absl::Status ScriptCollectives::Broadcast(const char* what) {
@@ -171,7 +205,7 @@ absl::Status ScriptCollectives::Release() {
   while (status.ok() && !script.parked_in(ScriptRequest::kOpen)) {
     ScriptFrame answer{"done", {{"rank", shared_.view.rank}, {"size", shared_.view.size}}};
     if (script.parked_in(ScriptRequest::kGather)) {
-      GG_ASSIGN_OR_RETURN(answer, Meet());
+      GG_ASSIGN_OR_RETURN(answer, MeetAfterTraining());
       // No view follows the last step, but somebody must save the model.
       if (answer.op == "alone" && shared_.view.rank == 1 && shared_.meetings->IsLost(0))
         answer.keys["rank"] = 0;

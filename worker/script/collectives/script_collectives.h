@@ -17,7 +17,8 @@ class ScriptCollectives {
   // `shared` must outlive this.
   explicit ScriptCollectives(ScriptView& shared) : shared_(shared) {}
 
-  // Until the script is parked in next, update or finish. In the last of the bare steps, which all
+  // Until the script is parked in next, update or finish, or in a call that the next view is to
+  // repeat, as ScriptView::interrupted then says. In the last of the bare steps, which all
   // workers take, a collective needs no lock step.
   absl::Status Await(bool last_bare_step = false);
   // Likewise, where no update is due.
@@ -41,6 +42,9 @@ class ScriptCollectives {
   // Rank 1 tells rank 0 which tracked objects the others update themselves. Nobody waits for it.
   absl::Status ReportUpdated();
   absl::StatusOr<ScriptFrame> Meet();
+  absl::StatusOr<ScriptFrame> MeetAfterTraining();  // for a `gather`
+  // Returns the answer to a call whose meeting has failed, unless it sets ScriptView::interrupted.
+  ScriptFrame OnFailure(const absl::Status& why);
 
   ScriptView& shared_;
 };

@@ -91,6 +91,8 @@ struct ScriptView {
   std::optional<StateFeed> feed;
   ExchangeStrategy* exchange = nullptr;  // from the first epoch on
   StepMixing* mixing = nullptr;  // of `exchange`, from a step's start until its mixes have landed
+  // Why the script stays parked in a call until the next view. No step may begin meanwhile.
+  absl::Status interrupted;
   absl::Duration last_step = absl::InfiniteDuration();  // of the script's own time
 };
 

@@ -89,6 +89,18 @@ ScriptFrame AloneAnswer(absl::string_view reason) {
   return {"alone", {{"reason", std::string(reason)}}};
 }
 
+void CallHistory::NoteStep(nlohmann::json keys) {
+  highest_step = std::max(highest_step, keys.value("step", highest_step));
+  step = std::move(keys);
+  has_ended_epoch = false;
+}
+
+void CallHistory::NoteCall(const ScriptFrame& answer) {
+  ++calls;
+  gathered = answer.op == "gathered" ? std::optional(answer) : std::nullopt;
+  holds_mean = false;
+}
+
 ScriptSession::~ScriptSession() {
   absl::Status why = failed_;
   why.Update(options_.job_continues());
@@ -232,6 +244,7 @@ absl::Status ScriptSession::Await(const MayContinue& may_continue) {
     const bool opens = request == ScriptRequest::kOpen;
     if (opens && done_) {
       opened_ = done_ = joined_finishing_ = history_.in_round = false;
+      history_.of_calls = {};
       process_->SetDone(false);
     }
     // `open` comes once for each training, and only `gather` may precede it.
@@ -258,6 +271,18 @@ bool ScriptSession::HasSpoken(absl::Duration timeout) const {
 bool ScriptSession::in_loop_body() const {
   const auto in_step = request_.keys.find("in_step");
   return in_step != request_.keys.end() && *in_step == true;
+}
+
+bool ScriptSession::in_repeated_call() const {
+  return (parked_in(ScriptRequest::kGather) || parked_in(ScriptRequest::kAverage)) && !done_ &&
+         request_.keys.contains("repeats");
+}
+
+absl::Status ScriptSession::AskAgain(const MayContinue& may_continue) {
+  GG_RETURN_IF_ERROR(Answer({"again"}));
+  GG_RETURN_IF_ERROR(Await(may_continue));
+  if (in_repeated_call()) return absl::OkStatus();
+  return Fail(Unexpected(request_, "its interrupted call"));
 }
 
 ScriptSession::MayContinue ScriptSession::WithGrace() const {

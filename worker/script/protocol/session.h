@@ -36,6 +36,21 @@ enum class ScriptRequest { kOpen, kNext, kUpdate, kBucket, kMix, kAverage, kGath
 ScriptFrame GatheredAnswer(const std::vector<std::string>& by_rank, int rank);
 ScriptFrame AloneAnswer(absl::string_view reason);
 
+// What a later view needs to complete a call that repeats (collectives/repeated_calls.h).
+struct CallHistory {
+  // The script gets a `step` with these keys.
+  void NoteStep(nlohmann::json keys);
+  // It gets this answer, which completes its call.
+  void NoteCall(const ScriptFrame& answer);
+
+  nlohmann::json step = nullptr;  // The keys of its last `step`; null before the first.
+  bool has_ended_epoch = false;   // It has had an `epoch_end` since.
+  int64_t highest_step = -1;      // Of its own steps, and of the members' in earlier views.
+  uint64_t calls = 0;             // Completed ones. A joining worker takes the members' count.
+  std::optional<ScriptFrame> gathered = std::nullopt;  // The answer to the last, if it gathered.
+  bool holds_mean = false;  // Its interrupted `average` had got the mean, and the script kept it.
+};
+
 // What the steppers of successive views remember of one script.
 struct ScriptHistory {
   uint64_t reached = 0;  // the position after its last step
@@ -44,6 +59,7 @@ struct ScriptHistory {
   bool met_after_epoch = false;  // it asked for a collective after the last one that it has ended
   bool in_round = false;         // it has had a step since the last end of a round
   bool warned_of_short_rounds = false;
+  CallHistory of_calls = {};
 };
 
 class ScriptSession {
@@ -74,6 +90,10 @@ class ScriptSession {
   const ScriptFrame& request() const { return request_; }
   // Of that request: it came from the body of the training loop, not from between two epochs.
   bool in_loop_body() const;
+  // Whether it is parked in a `gather` or `average` that the next view repeats if this one fails.
+  bool in_repeated_call() const;
+  // Tells the script that its call is interrupted, and waits until it is parked in it again.
+  absl::Status AskAgain(const MayContinue& may_continue);
   // Whether the script has said, since the last call, that the state `what` is due to be passed on.
   bool TakeDue(const char* what) { return due_.erase(what) > 0; }
   std::vector<std::string> TakeWarnings() { return std::exchange(warnings_, {}); }

@@ -62,6 +62,7 @@ TEST_F(TuningTest, AScriptThatNeedsLockStepGetsItForGood) {
     incident.reason = "lock-step";
     incident.detail = "it averages";
     Feed(incident);
+    EXPECT_FALSE(tuning().no_wait());  // at once, since a script that waits reports no progress
     Train(10);
     EXPECT_FALSE(tuning().no_wait());
   }
