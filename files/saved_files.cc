@@ -26,12 +26,14 @@ bool IsMountPoint(const fs::path& directory) {
          (about.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
 }
 
-// `directory` is relative to `root`, and is "" or ends in "/".
-void AddSavedFiles(const fs::path& root, const std::string& directory, const SavedFilesRule& rule,
+// `directory` is relative to `root`, and is "" or ends in "/". Returns whether a file below it that
+// the script has made before the training stays behind.
+bool AddSavedFiles(const fs::path& root, const std::string& directory, const SavedFilesRule& rule,
                    FileTree& tree) {
   const bool is_output = !rule.output.empty() && directory.starts_with(rule.output);
   const size_t listed_before = tree.size();
   FileTree saved, early;
+  bool leaves_some = false;
   for (const fs::path& child : ChildrenOf(root / directory)) {
     const std::string name = child.filename(), path = directory + name;
     const bool leads_to_output = rule.output.starts_with(path + "/");
@@ -40,7 +42,7 @@ void AddSavedFiles(const fs::path& root, const std::string& directory, const Sav
     if ((name.starts_with('.') && !leads_to_output) || lstat(child.c_str(), &about) != 0) continue;
     if (S_ISDIR(about.st_mode) &&
         (is_output || leads_to_output || !(IsCacheDirectory(child) || IsMountPoint(child))))
-      AddSavedFiles(root, path + "/", rule, tree);
+      leaves_some |= AddSavedFiles(root, path + "/", rule, tree);
     if (!S_ISREG(about.st_mode) && !S_ISLNK(about.st_mode)) continue;
     const FileStamp stamp = {about.st_ino, static_cast<uint64_t>(about.st_size),
                              absl::ToUnixNanos(absl::TimeFromTimespec(about.st_mtim))};
@@ -53,11 +55,15 @@ void AddSavedFiles(const fs::path& root, const std::string& directory, const Sav
       saved[path] = stamp;
     } else if (changed > rule.arrived_nanos && stamp.bytes <= kMaxEarlyFileBytes) {
       early[path] = stamp;
+    } else if (changed > rule.arrived_nanos) {
+      leaves_some = true;
     }
   }
-  if (directory.empty() || !saved.empty()) tree.merge(early);
+  // A small file may say that the data are prepared, and a later start would then look for them.
+  if ((directory.empty() || !saved.empty()) && (rule.is_result || !leaves_some)) tree.merge(early);
   tree.merge(saved);
   if (!directory.empty() && tree.size() > listed_before) tree[directory] = {};
+  return leaves_some || !early.empty();
 }
 
 }  // namespace

@@ -26,6 +26,7 @@ struct SavedFilesRule {
   std::string output = {};  // This directory holds no downloads. It ends in "/"; "" = none.
   std::set<std::string> known = {};    // These files count whenever they were written.
   std::set<std::string> skipped = {};  // The worker writes these files and directories.
+  bool is_result = false;              // No start gets the files, so they need not fit together.
 };
 
 // Returns whether the directory's name or contents mark it as a cache or a Python environment.

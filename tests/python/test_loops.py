@@ -203,3 +203,9 @@ def test_schedules_stay_at_their_end_after_a_loss(make):
 
 def test_a_cosine_that_is_meant_to_climb_does():
     assert rates(Worker(), lambda o, _: lr_scheduler.CosineAnnealingLR(o, 5))[10] == pytest.approx(0.1)
+
+
+def test_a_few_steps_beyond_a_schedule_earn_no_warning(recwarn):
+    seen = rates(Worker(size=2, on={8: lambda w: w.new_view(1)}), lambda o, n: lr_scheduler.CosineAnnealingLR(o, n))
+    assert 10 < len(seen) <= 15
+    assert not recwarn.list

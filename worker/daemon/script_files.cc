@@ -111,7 +111,8 @@ void ScriptFiles::BeginSuccession() {
 
 absl::Status ScriptFiles::Place(const fs::path& built, const FileList& list) {
   for (const FileList::Entry& entry : list.entries()) {
-    if (entry.path().ends_with('/') || set_aside_.contains(entry.path())) continue;
+    if (entry.path().ends_with('/') || set_aside_.contains(entry.path()) || entry.is_kept())
+      continue;
     const fs::path file = options_.root / entry.path();
     const bool is_own = ChangedNanosOf(file) > options_.rule.arrived_nanos;
     if (is_own && (IsBeingWritten(file) || ModifiedNanosOf(file) > entry.modified_nanos())) {
@@ -169,6 +170,7 @@ void ScriptFiles::Remember(const FileList& list) {
   stored_.clear();
   options_.rule.known.clear();
   for (const FileList::Entry& entry : list.entries()) {
+    if (entry.is_kept()) continue;
     stored_[entry.path()] = entry;
     options_.rule.known.insert(entry.path());
   }
@@ -216,6 +218,14 @@ absl::Status ScriptFiles::Upload(Scope scope) {
     return scope == Scope::kAll || logs.contains(path);
   });
   for (const std::string& path : held_back) tree.erase(path);
+  FileTree only_pulled;  // The list marks these as kept, and each start makes its own.
+  if (scope == Scope::kAll) {
+    SavedFilesRule rule = options_.rule;
+    rule.is_result = true;
+    only_pulled = ListSavedFiles(options_.root, rule);
+    std::erase_if(only_pulled, [&](const auto& file) { return tree.contains(file.first); });
+    tree.insert(only_pulled.begin(), only_pulled.end());
+  }
   const auto as_uploaded = [&] {
     FileTree all = tree;
     for (const std::string& path : held_back) {
@@ -235,6 +245,7 @@ absl::Status ScriptFiles::Upload(Scope scope) {
                                               .stored = hashed_,
                                               .may_continue = options_.client.may_continue})
                           : HashAtRest(tree, held_back));
+  files.MarkKept(only_pulled);
   FileClient client(options_.client);
   const std::string& job_id = options_.client.access.job_id();
   GG_ASSIGN_OR_RETURN(const std::optional<Artifact> stored, FindStored(client, job_id));

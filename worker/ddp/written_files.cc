@@ -59,7 +59,9 @@ SavedFilesRule WrittenFiles::Rule() const {
 FileTree WrittenFiles::ListOutput() const {
   FileTree files;
   std::map<std::string, std::string> links;  // To their targets.
-  for (const auto& [path, stamp] : ListSavedFiles(root_, Rule())) {
+  SavedFilesRule rule = Rule();
+  rule.is_result = true;
+  for (const auto& [path, stamp] : ListSavedFiles(root_, rule)) {
     if (const std::string target = PortableTargetOf(root_ / path, root_); target.empty()) {
       files[path] = stamp;
     } else {

@@ -38,8 +38,8 @@ class CheckpointClock {
  private:
   static constexpr absl::Duration kMinInterval = absl::Seconds(5);
   static constexpr absl::Duration kMaxInterval = absl::Minutes(1);
-  // Weights and two moments in fp32, at about a gigabyte a second.
-  static constexpr double kGuessedParametersPerSecond = 1e8;
+  // Weights and two moments in fp32, at a few hundred megabytes a second.
+  static constexpr double kGuessedParametersPerSecond = 3e7;
 
   double time_share_;
   absl::Time began_;

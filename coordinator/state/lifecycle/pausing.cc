@@ -49,7 +49,8 @@ std::string WhyNot(const Job& job) {
 Decision Halt(const ClusterState& state, const Job& job, const std::string& reason, absl::Time now,
               bool saves = false) {
   Decision decision = Unchanged(job);
-  decision.events.push_back(event::JobPaused{job.id, now, reason, AtNewestCheckpoint(job)});
+  decision.events.push_back(event::JobPaused{
+      job.id, now, reason, saves ? AtRest(job.progress) : AtNewestCheckpoint(job)});
   StopAll(state, job, "the job is paused", /*but_not=*/-1, &decision, saves);
   decision.log.push_back(
       absl::StrCat(Describe(job), " PAUSED", reason.empty() ? "" : ": ", reason));

@@ -71,7 +71,7 @@ class Schedulers:
         self.ends_epoch = False  # the present step does, and a framework tells its script so
         inner = (found for item in objects for found in schedulers_in(item))
         tracked = list({id(item): item for item in (*objects, *inner)}.values())
-        self._steps_seen, self._held, self._disturbed = 0, False, False
+        self._steps_seen, self._held, self._disturbed = 0, 0, False
         unpaced = [found for item in objects if paces.get(id(item)) is False for found in schedulers_in(item)]
         self._unpaced = {id(part) for item in unpaced for part in (item, *nested(item))}
         skipped = self._unpaced | {id(part) for item in tracked for part in nested(item)}
@@ -218,8 +218,9 @@ class Schedulers:
             if scheduler.last_epoch == last + 1:
                 scheduler.last_epoch = last - 1
                 scheduler.step()
-                if not self._held:
-                    self._held = True
+                self._held += 1
+                # A resume repeats a few steps, which changes nothing that a user could act on.
+                if self._held == max(_MIN_LED_STEPS, int(_MAX_DRIFT * last)) + 1:
                     warn(
                         f"the job takes more steps than planned, and {type(scheduler).__name__} stays at its last "
                         "learning rate. A tracked schedule stretches when workers are lost"

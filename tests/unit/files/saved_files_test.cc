@@ -37,6 +37,11 @@ TEST(SavedFiles, AreNeitherInputNorDownloadsNorCaches) {
     job.Write(name, "");
   rule.known = {"inherited.pt"};
   rule.skipped = {"out/final.safetensors"};
+  // args.json might say that corpus.bin is there.
+  EXPECT_THAT(PathsOf(ListSavedFiles(job.In(""), rule)),
+              testing::ElementsAre("best.pt", "inherited.pt", "out/", "out/first.pt", "runs/",
+                                   "runs/config.json", "runs/events"));
+  rule.is_result = true;
   EXPECT_THAT(PathsOf(ListSavedFiles(job.In(""), rule)),
               testing::ElementsAre("args.json", "best.pt", "inherited.pt", "out/", "out/first.pt",
                                    "runs/", "runs/config.json", "runs/events"));
