@@ -7,6 +7,7 @@ import os
 import signal
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import pytest
@@ -172,7 +173,10 @@ def test_sigterm_to_every_process_of_a_worker_writes_the_checkpoint(command, mac
     run = local_run(machine, command, KEEP)
     machine.training(0)
     spared = [run.pid, *named(machine, "gg-coordinator")]
-    for pid in sorted(set(machine.processes()) - set(spared), reverse=True):
+    loader, *others = sorted(set(machine.processes()) - set(spared), reverse=True)
+    os.kill(loader, signal.SIGTERM)
+    time.sleep(0.1)  # The script hears of that death before its own signal.
+    for pid in others:
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.SIGTERM)
     log = machine.ends(run, well=False)

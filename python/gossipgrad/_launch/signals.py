@@ -43,6 +43,21 @@ class _Handler:
             self.own(number, frame)
 
 
+@dataclass(eq=False)
+class _ChildHandler:
+    """Takes the place of torch's handler of SIGCHLD, which raises when a DataLoader's process has died."""
+
+    signals: Signals
+    own: Callable[[int, FrameType | None], Any]
+
+    def __call__(self, number: int, frame: FrameType | None) -> None:
+        try:
+            self.own(number, frame)
+        except RuntimeError:
+            if not self.signals.await_signal():
+                raise
+
+
 class Signals:
     """Acts from the first request on, and only if the script trains in its main thread."""
 
@@ -102,6 +117,15 @@ class Signals:
             return None
         return received + _GRACE_SECONDS if self._owns_worker else math.inf
 
+    def await_signal(self) -> bool:
+        """Returns whether a signal follows at once. One that is sent to all processes may reach a child first."""
+        began = time.monotonic()
+        while not any(received > began - _SKEW_SECONDS for received in list(self._received.values())):
+            if time.monotonic() > began + _SKEW_SECONDS:
+                return False
+            time.sleep(_POLL_SECONDS)
+        return True
+
     def drop_held(self) -> None:
         """For a script that is exiting already."""
         self._held = None
@@ -113,6 +137,8 @@ class Signals:
         if self._on_child and not self._held and not self.worker_ends:
             signal.signal(signal.SIGCHLD, self._on_child)
             self._on_child = None
+        if callable(on_child := signal.getsignal(signal.SIGCHLD)) and not isinstance(on_child, _ChildHandler):
+            signal.signal(signal.SIGCHLD, _ChildHandler(self, on_child))
         for number in _SIGNALS:  # every time, because the script may set a handler whenever it likes
             own = signal.getsignal(number)
             if not isinstance(own, _Handler) and own not in (signal.SIG_IGN, None):
