@@ -54,7 +54,7 @@ class _ChildHandler:
         try:
             self.own(number, frame)
         except RuntimeError:
-            if not self.signals.await_signal():
+            if not self.signals.explains_death():
                 raise
 
 
@@ -68,7 +68,6 @@ class Signals:
         self._received: dict[int, float] = {}  # when each signal last came
         self._held: tuple[int, BaseException | None] | None = None  # None: the default action
         self._owns_worker = False  # The script has started it, and passed a signal on.
-        self._on_child: Any = None  # the handler of SIGCHLD, while it is off
         link.before_send, link.on_end = self._before_send, self._on_end
         os.register_at_fork(after_in_child=self._uninstall)
 
@@ -94,9 +93,7 @@ class Signals:
         self.worker_ends |= self._owns_worker
         if self.worker_ends:
             self._link.pass_on(_WAKE)
-        # The same signal may have ended a DataLoader's processes, for which torch raises anywhere.
-        if callable(signal.getsignal(signal.SIGCHLD)):
-            self._on_child = signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+        self._watch_children()
         try:
             if callable(own):
                 own(number, frame)
@@ -111,20 +108,19 @@ class Signals:
         """Returns when the script's loop must end if SIGTERM is ending its worker, and otherwise None."""
         if (received := self._received.get(signal.SIGTERM)) is None:
             return None
-        while not self.worker_ends and time.monotonic() < received + _SKEW_SECONDS:
-            time.sleep(_POLL_SECONDS)
-        if not self.worker_ends:
+        if not _comes_within_skew(lambda: self.worker_ends, received):
             return None
         return received + _GRACE_SECONDS if self._owns_worker else math.inf
 
-    def await_signal(self) -> bool:
-        """Returns whether a signal follows at once. One that is sent to all processes may reach a child first."""
-        began = time.monotonic()
-        while not any(received > began - _SKEW_SECONDS for received in list(self._received.values())):
-            if time.monotonic() > began + _SKEW_SECONDS:
-                return False
-            time.sleep(_POLL_SECONDS)
-        return True
+    def explains_death(self) -> bool:
+        """Returns whether a signal to all processes has ended a child. It may reach the script a moment later."""
+        now = time.monotonic()
+
+        def is_ending() -> bool:
+            latest = max(self._received.values(), default=-math.inf)
+            return bool(self._held) or self.worker_ends or latest > now - _SKEW_SECONDS
+
+        return _comes_within_skew(is_ending, now)
 
     def drop_held(self) -> None:
         """For a script that is exiting already."""
@@ -134,16 +130,16 @@ class Signals:
         self._last_request = time.monotonic()
         if threading.current_thread() is not threading.main_thread():
             return
-        if self._on_child and not self._held and not self.worker_ends:
-            signal.signal(signal.SIGCHLD, self._on_child)
-            self._on_child = None
-        if callable(on_child := signal.getsignal(signal.SIGCHLD)) and not isinstance(on_child, _ChildHandler):
-            signal.signal(signal.SIGCHLD, _ChildHandler(self, on_child))
+        self._watch_children()
         for number in _SIGNALS:  # every time, because the script may set a handler whenever it likes
             own = signal.getsignal(number)
             if not isinstance(own, _Handler) and own not in (signal.SIG_IGN, None):
                 signal.signal(number, _Handler(self, own))
                 signal.signal(_WAKE, self._on_wake)
+
+    def _watch_children(self) -> None:
+        if callable(own := signal.getsignal(signal.SIGCHLD)) and not isinstance(own, _ChildHandler):
+            signal.signal(signal.SIGCHLD, _ChildHandler(self, own))
 
     def _uninstall(self) -> None:
         self._held, self._received = None, {}
@@ -194,6 +190,12 @@ class Signals:
             raise Stopped(f"gossipgrad: {self._link.ended}") from None
         if held[1]:
             raise held[1] from None
+
+
+def _comes_within_skew(condition: Callable[[], bool], since: float) -> bool:
+    while not condition() and time.monotonic() < since + _SKEW_SECONDS:
+        time.sleep(_POLL_SECONDS)
+    return condition()
 
 
 def _die(number: int) -> None:

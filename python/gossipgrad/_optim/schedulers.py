@@ -24,6 +24,7 @@ Paces = dict[int, Optional[bool]]  # the `pace` of job.track(), by the id of the
 _HELD = (OneCycleLR, CosineAnnealingLR)
 _MAX_DRIFT = 0.02  # of the job's length
 _MIN_LED_STEPS = 5
+_REPEATED_STEPS = 5  # that a resume may add to a job of any length
 
 
 def schedulers_in(item: object, depth: int = 3) -> list[Any]:
@@ -219,8 +220,7 @@ class Schedulers:
                 scheduler.last_epoch = last - 1
                 scheduler.step()
                 self._held += 1
-                # A resume repeats a few steps, which changes nothing that a user could act on.
-                if self._held == max(_MIN_LED_STEPS, int(_MAX_DRIFT * last)) + 1:
+                if self._held == max(_REPEATED_STEPS, int(_MAX_DRIFT * last)) + 1:
                     warn(
                         f"the job takes more steps than planned, and {type(scheduler).__name__} stays at its last "
                         "learning rate. A tracked schedule stretches when workers are lost"
