@@ -187,7 +187,11 @@ TEST_F(SecuredPeers, MembersThatKnowEachOtherNeedNoCertificateAnyMore) {
   }
   const absl::Time deadline = RealClock().Now() + absl::Minutes(1);
   absl::Status stranger;
-  for (int i = 0; stranger.ok() && RealClock().Now() < deadline; ++i) {
+  // gRPC may read the new identity before the new CA, and then the other side refuses first.
+  const auto refuses = [&] {
+    return testing::Value(std::string(stranger.message()), HasSubstr("certificate verify failed"));
+  };
+  for (int i = 0; !refuses() && RealClock().Now() < deadline; ++i) {
     const auto group = *transports_[0]->Join(absl::StrCat("job-", i), view_, 0);
     stranger = send(*group, 1);
   }
