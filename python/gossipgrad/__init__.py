@@ -29,6 +29,7 @@ from ._base.errors import Error, JobError, LaunchError, ScriptWarning, StateErro
 from ._data.loader import Loader
 from ._data.streams import Shards
 from ._job import Job, join
+from ._launch import store_address
 
 if TYPE_CHECKING:
     from . import optim
@@ -40,6 +41,8 @@ __all__ += ["JobError", "LaunchError", "ScriptWarning", "StateError", "UsageErro
 
 _strategy_names.register()
 early.watch()
+if "GOSSIPGRAD_LINK" in os.environ:
+    store_address.confine()
 if not os.environ.get("GOSSIPGRAD_DDP"):  # An unchanged DDP program keeps its own state.
     made.watch()
 

@@ -59,6 +59,12 @@ def test_a_launcher_forms_one_world(team, launcher, program, size):
     assert team.status("job")["result"]["steps"] == 6
 
 
+@pytest.mark.parametrize("launcher", [PYTHON, long(TORCHRUN)], ids=short)
+def test_the_store_listens_only_at_the_workers_address(team, launcher):
+    run(team, f"{launcher} {PROGRAM} probes_its_store")
+    assert re.findall(r"the store is (\w+)", team.ggctl("logs", "job")) == ["confined"] * 2
+
+
 @pytest.mark.parametrize(
     ("launcher", "program", "processes", "remedy"),
     [

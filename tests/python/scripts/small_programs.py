@@ -2,6 +2,7 @@
 """Programs of six steps that know nothing of GossipGraD. The arguments name those to run."""
 
 import os
+import socket
 import sys
 
 import torch
@@ -27,6 +28,17 @@ def ddp(wrap=DistributedDataParallel, load=lambda model, optimizer: None, **rend
     alone(wrap, load)
     dist.barrier()
     dist.destroy_process_group()
+
+
+def probes_its_store():
+    """Says whether its own store also answers at another address of the loopback interface."""
+
+    def probe(*_):
+        with socket.socket() as client:
+            is_open = client.connect_ex(("127.0.0.2", int(os.environ["MASTER_PORT"]))) == 0
+        print("the store is", "open" if is_open else "confined", flush=True)
+
+    ddp(load=probe)
 
 
 def unwrapped():
