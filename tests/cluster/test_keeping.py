@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A job that names no place for its model and its checkpoints keeps both."""
 
+import base64
 import json
 import shutil
 
@@ -78,3 +79,14 @@ class OnOneMachine(ClusterTest):
         (run,) = self.folder.glob("gossipgrad-runs/*")
         self.assertTrue((run / "model.safetensors").exists())
         self.assertNotEqual(list(run.glob("checkpoints/*/checkpoint-*/*.json")), [])
+
+    def test_a_checkpoint_by_the_clock_counts_the_samples_of_all_workers(self):
+        self.team = self.enterContext(Team(self.folder))
+        self.team.environment["GOSSIPGRAD_FAIL_POINTS"] = "step=sleep(25)"
+        self.team.ggctl("local", "run", "-f", self.job(samples=4 * 16 * 480), "--workers", 4)
+        newest = max(self.folder.glob("gossipgrad-runs/*/checkpoints/*/checkpoint-*/*.json"))
+        manifest = json.loads(newest.read_text())["manifest"]
+        (read,) = manifest["read"]
+        per_step = int.from_bytes(base64.b64decode(read["samples"])).bit_count() / manifest["state"]["step"]
+        self.assertGreater(per_step, 1.5 * 16)
+        self.assertLessEqual(per_step, 4 * 16)

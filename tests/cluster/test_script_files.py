@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a gossiping script saves, in the cases that test_drawn_saves.py seldom draws."""
 
+import random
 import shutil
 import sys
 from pathlib import Path
@@ -51,6 +52,21 @@ class ScriptFiles(ClusterTest):
         self.run_in_script(REWRITES_STATUS)
         self.run_in_script("Path('best.pt').write_bytes(bytes(50_000_000))")
         wait_for(lambda: "best.pt" in self.pulled(), "best.pt at the coordinator", every=0.5)
+
+    def test_the_last_save_of_a_drained_writer_reaches_its_successor(self):
+        (writer,) = (worker["name"] for worker in self.team.status("run")["workers"])
+        self.run_in_script("Path('early.pt').touch()")
+        self.team.add_worker("second")
+        self.team.ggctl("scale", "run", "--workers=2")
+        wait_for(lambda: self.team.events("run", "WorkerJoined"), "the second worker", every=0.2)
+        self.team.ggctl("scale", "run", "--min=1", "--max=2")
+        (directory,) = self.folder.glob("first/.cache/gossipgrad/jobs/*/")
+        (self.folder / "large").write_bytes(random.Random(0).randbytes(200_000_000))
+        (self.folder / "large").rename(directory / "best.pt")
+        self.team.ggctl("drain", writer)
+        wait_for(lambda: list(self.folder.glob("second/.cache/gossipgrad/jobs/*/best.pt")), "best.pt to be inherited")
+        self.run_in_script("Path('late.pt').touch()")
+        wait_for(lambda: self.pulled() == ["best.pt", "early.pt", "late.pt"], "the files of both writers", every=0.5)
 
     def test_a_successor_finds_the_times_of_directories(self):
         self.run_in_script("import os; os.mkdir('save'); Path('save/model').touch(); os.utime('save', (7, 7))")

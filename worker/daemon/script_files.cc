@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "core/clock.h"
 #include "core/status.h"
@@ -18,7 +19,8 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr char kAsidePrefix[] = "earlier-writer-";
-constexpr char kUploadedList[] = "uploaded-list";  // In the scratch directory.
+constexpr absl::string_view kViewInName = "-view-";  // A list is named ORIGIN-view-NUMBER.
+constexpr char kUploadedList[] = "uploaded-list";    // In the scratch directory.
 constexpr int kMaxInheritTries = 4;
 // A larger file that stays open is a slow save, whose part must not replace the stored version.
 constexpr uint64_t kMaxUnnamedLogBytes = 16 << 20;
@@ -29,6 +31,11 @@ bool BeginsWithEntry(const fs::path& file, const FileList::Entry& entry) {
   return std::ranges::all_of(BlocksOf(entry), [&](const FileBlock& block) {
     return ReadAt(file, block.offset, block.bytes, data).ok() && HashOfBlock(data) == block.hash;
   });
+}
+
+uint64_t ViewInListName(absl::string_view name) {
+  uint64_t view = 0;
+  return absl::SimpleAtoi(name.substr(name.rfind('-') + 1), &view) ? view : 0;
 }
 
 int64_t ModifiedNanosOf(const fs::path& file) {
@@ -72,7 +79,7 @@ absl::Status ScriptFiles::TryToInherit() {
   GG_ASSIGN_OR_RETURN(std::optional<Artifact> stored,
                       FindStored(client, options_.client.access.job_id()));
   if (stored.has_value()) {
-    stored_origin_ = stored->list(0).name();
+    inherited_list_ = stored->list(0).name();
   } else if (!options_.resume_job.empty()) {
     stored = FindStored(client, options_.resume_job).value_or(std::nullopt);  // It may be deleted.
   }
@@ -85,9 +92,8 @@ absl::Status ScriptFiles::TryToInherit() {
     if (path.starts_with(kAsidePrefix)) set_aside_[path] = entry;
   }
   BeginSuccession();
-  awaits_predecessor_ = !stored.has_value() && options_.rule.joined_nanos != INT64_MAX;
   if (!stored.has_value()) return absl::OkStatus();
-  if (stored_origin_ != options_.origin) {
+  if (!inherited_list_.starts_with(absl::StrCat(options_.origin, kViewInName))) {
     // On the disk of the files, since they are moved.
     const DownloadPlan plan = {.staging = options_.root / ".gossipgrad" / "inherited"};
     const auto place = [this](const fs::path& built, const FileList& all) {
@@ -236,7 +242,8 @@ absl::Status ScriptFiles::Upload(Scope scope) {
   const bool is_uploaded = scope == Scope::kSaves
                                ? WithoutLogs(as_uploaded(), logs) == WithoutLogs(uploaded_, logs)
                                : as_uploaded() == uploaded_;
-  if (is_uploaded) return absl::OkStatus();
+  // The last upload is made in any case, since a writer that was cut off may have replaced the list.
+  if (is_uploaded && (scope != Scope::kAll || uploaded_.empty())) return absl::OkStatus();
 
   GG_ASSIGN_OR_RETURN(LocalFiles files,
                       scope == Scope::kAll
@@ -249,12 +256,9 @@ absl::Status ScriptFiles::Upload(Scope scope) {
   FileClient client(options_.client);
   const std::string& job_id = options_.client.access.job_id();
   GG_ASSIGN_OR_RETURN(const std::optional<Artifact> stored, FindStored(client, job_id));
-  const std::string origin = stored.has_value() ? stored->list(0).name() : stored_origin_;
-  if (origin != stored_origin_ && origin != options_.origin) {
-    if (!std::exchange(awaits_predecessor_, false))
-      return absl::AbortedError("another worker has become the writer");
-    stored_origin_ = origin;
-  }
+  if (stored.has_value() && stored->list(0).name() != inherited_list_ &&
+      ViewInListName(stored->list(0).name()) > options_.view)
+    return absl::AbortedError("another worker has become the writer");
   SetAsideReplaced(files.list());
   Entries unchanged = set_aside_;
   for (const std::string& path : held_back) {
@@ -267,7 +271,8 @@ absl::Status ScriptFiles::Upload(Scope scope) {
   artifact.set_job_id(job_id);
   artifact.set_name(kFilesArtifact);
   artifact.set_is_directory(true);
-  GG_RETURN_IF_ERROR(client.Upload(artifact, options_.origin, files));
+  GG_RETURN_IF_ERROR(
+      client.Upload(artifact, absl::StrCat(options_.origin, kViewInName, options_.view), files));
   uploaded_ = as_uploaded();
   hashed_ = files.hashed();
   Remember(files.list());

@@ -28,6 +28,7 @@ class ScriptFiles {
     std::filesystem::path root;     // The directory whose files travel.
     std::filesystem::path scratch;  // The workers' own directory.
     std::string origin;             // A plain name that tells this root from all other ones.
+    uint64_t view = 0;              // In which this worker has become the writer.
     std::string resume_job;         // Its files are the first ones; "" = none.
     SavedFilesRule rule;
   };
@@ -44,7 +45,7 @@ class ScriptFiles {
     kSavesAndLogs,  // Uploads if any file has changed.
     kAll,           // The script has ended, so even files that are open count as whole.
   };
-  // kAborted: another writer has taken over.
+  // kAborted: the writer of a later view has taken over.
   absl::Status Upload(Scope scope);
   // Returns how long the last Upload took to list the files.
   absl::Duration look_time() const { return look_time_; }
@@ -70,9 +71,7 @@ class ScriptFiles {
   void Remember(const FileList& list);
 
   Options options_;
-  std::string stored_origin_;  // Of the stored artifact, when it was last seen.
-  // This worker has taken over in mid-run before the first upload, which may still arrive.
-  bool awaits_predecessor_ = false;
+  std::string inherited_list_;  // The name of the job's stored list when this writer began.
   FileTree uploaded_;
   HashedFiles hashed_;  // Of the last upload.
   Entries stored_;      // Likewise.

@@ -119,7 +119,7 @@ absl::Status WorkerTransfers::Begin(const gossipgrad::v1::Assign& assign, const 
     MutexLock lock(&mu_);
     assignment_.earlier_start_nanos = std::move(earlier);
   }
-  SetWriter(assign.rank() == 0 && !assign.joins(), may_continue);
+  SetWriter(assign.rank() == 0 && !assign.joins(), assign.view().number(), may_continue);
   return may_continue();  // A script must not start without the files.
 }
 
@@ -164,7 +164,7 @@ std::shared_ptr<ScriptFileKeeper> WorkerTransfers::TakeKeeper() {
   return std::exchange(keeper_, nullptr);
 }
 
-void WorkerTransfers::SetWriter(bool is_writer, const MayContinue& may_continue) {
+void WorkerTransfers::SetWriter(bool is_writer, uint64_t view, const MayContinue& may_continue) {
   const Assignment job = assignment();
   std::shared_ptr<ScriptFileKeeper> keeper = TakeKeeper();
   if (!is_writer && keeper != nullptr)
@@ -182,6 +182,7 @@ void WorkerTransfers::SetWriter(bool is_writer, const MayContinue& may_continue)
          .root = job.saves_root,
          .scratch = std::filesystem::path(job.job_directory) / kWorkersOwnDirectory,
          .origin = OriginOf(job.job_directory),
+         .view = view,
          .resume_job = job.resume_job,
          .rule = {.arrived_nanos = InputNanosIn(job.job_directory),
                   .joined_nanos = job.joined_nanos > 0 ? job.joined_nanos : INT64_MAX,

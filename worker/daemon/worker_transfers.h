@@ -45,7 +45,7 @@ class WorkerTransfers final : public JobTransfers {
 
   absl::Status Begin(const gossipgrad::v1::Assign& assign, const JobSpec& spec,
                      const MayContinue& may_continue) override;
-  void SetWriter(bool is_writer, const MayContinue& may_continue) override;
+  void SetWriter(bool is_writer, uint64_t view, const MayContinue& may_continue) override;
   void UploadCheckpoint(const std::string& name, uint32_t training,
                         const std::vector<std::string>& paths) override;
   absl::Status Finish(bool with_model, const MayContinue& may_continue) override;

@@ -3,14 +3,13 @@
 
 #include <algorithm>
 #include <memory>
-#include <optional>
 #include <utility>
 #include <vector>
 
 #include "core/little_endian.h"
 #include "core/status.h"
+#include "worker/elastic/lent_message.h"
 #include "worker/exchange/collective_numbers.h"
-#include "worker/transport/member_name.h"
 
 namespace gg {
 namespace {
@@ -29,40 +28,21 @@ bool IsHeir(Rank heir, Rank leaver, int size) {
          ((heir + size - leaver) % size <= 2 || heir == leaver / kLeaversPerLowRank);
 }
 
-// A message that is lent to the transport, which may keep it beyond a deadline.
-struct EpochMessage : std::enable_shared_from_this<EpochMessage> {
-  EpochMessage(Rank other, int64_t samples)
-      : peer(other), bytes(kEpochHeaderBytes + SampleSet::WireBytes(samples)) {}
+std::shared_ptr<LentMessage> MakeEpochMessage(Rank peer, int64_t samples) {
+  return std::make_shared<LentMessage>(peer, kEpochHeaderBytes + SampleSet::WireBytes(samples));
+}
 
-  Bytes set() { return absl::MakeSpan(bytes).subspan(kEpochHeaderBytes); }
-  Done OnDone() {
-    return [self = shared_from_this()](absl::Status status) {
-      MutexLock lock(&self->monitor.mu);
-      self->result = std::move(status);
-      self->monitor.changed.NotifyAll();
-    };
-  }
-  absl::Status Await(const View& view, Clock& clock, absl::Time deadline) {
-    MutexLock lock(&monitor.mu);
-    clock.Await(
-        monitor, [this] { return result.has_value(); }, deadline);
-    return Annotate(result.value_or(absl::DeadlineExceededError("timed out")),
-                    MemberName(view, peer));
-  }
-
-  const Rank peer;
-  std::vector<uint8_t> bytes;
-  Monitor monitor;  // guards `result`
-  std::optional<absl::Status> result;
-};
+Bytes SetIn(LentMessage& message) {
+  return absl::MakeSpan(message.bytes).subspan(kEpochHeaderBytes);
+}
 
 absl::Status ReceiveEpochs(PeerGroup& group, Clock& clock, Rank leaver, int64_t samples,
                            absl::Time deadline, std::map<uint64_t, SampleSet>& read) {
   for (Tag tag = {Channel::kCollective, kSampleHandover, 0};; ++tag.block) {
-    const auto message = std::make_shared<EpochMessage>(leaver, samples);
+    const auto message = MakeEpochMessage(leaver, samples);
     group.Recv(leaver, tag, absl::MakeSpan(message->bytes), message->OnDone());
     GG_RETURN_IF_ERROR(message->Await(group.view(), clock, deadline));
-    GG_ASSIGN_OR_RETURN(const SampleSet set, SampleSet::Read(samples, message->set()));
+    GG_ASSIGN_OR_RETURN(const SampleSet set, SampleSet::Read(samples, SetIn(*message)));
     const uint8_t* at = message->bytes.data();
     read.try_emplace(TakeLittleEndian(at, kEpochFieldBytes), samples).first->second.Merge(set);
     if (TakeLittleEndian(at, kEpochFieldBytes) == 0) return absl::OkStatus();
@@ -74,17 +54,16 @@ absl::Status ReceiveEpochs(PeerGroup& group, Clock& clock, Rank leaver, int64_t 
 absl::Status SendReadSamples(PeerGroup& group, Clock& clock,
                              const std::map<uint64_t, SampleSet>& read) {
   const View& view = group.view();
-  std::vector<std::shared_ptr<EpochMessage>> messages;
+  std::vector<std::shared_ptr<LentMessage>> messages;
   for (Rank heir = 0; heir < view.size(); ++heir) {
     if (!IsHeir(heir, group.self(), view.size())) continue;
     Tag tag = {Channel::kCollective, kSampleHandover, 0};
     for (const auto& [epoch, set] : read) {
-      EpochMessage& message =
-          *messages.emplace_back(std::make_shared<EpochMessage>(heir, set.total()));
+      LentMessage& message = *messages.emplace_back(MakeEpochMessage(heir, set.total()));
       uint8_t* at = message.bytes.data();
       PutLittleEndian(at, epoch, kEpochFieldBytes);
       PutLittleEndian(at, read.size() - 1 - tag.block, kEpochFieldBytes);
-      set.Write(message.set());
+      set.Write(SetIn(message));
       group.Send(heir, tag, message.bytes, message.OnDone());
       ++tag.block;
     }

@@ -18,6 +18,7 @@
 #include "worker/elastic/muster.h"
 #include "worker/elastic/sample_handover.h"
 #include "worker/elastic/site_survey.h"
+#include "worker/elastic/writer_farewell.h"
 #include "worker/exchange/collective_numbers.h"
 
 namespace gg {
@@ -132,6 +133,34 @@ void JobMembership::InheritSamples(Standing& own, int64_t samples) {
   if (here_->samples != nullptr) here_->samples->OnInherited(read);
   for (const auto& [epoch, set] : read)
     own.read.try_emplace(epoch, samples).first->second.Merge(set);
+}
+
+void JobMembership::HandOverFiles() {
+  if (!spec_.runs_script() || here_ == nullptr || !orders_.leaves_in_order()) return;
+  const JobView& last = left_.empty() ? *here_ : *left_.front();
+  if (last.rank != 0 || last.group == nullptr) return;
+  // A worker that exits uploads them after its script's grace period.
+  if (!orders_.ending()) {
+    const absl::Time deadline = parts_.clock->Now() + kFarewellTimeout;
+    parts_.transfers->SetWriter(false, view_number_, [this, deadline] {
+      const bool is_over = orders_.ending() || parts_.clock->Now() >= deadline;
+      return is_over ? absl::CancelledError("this worker has left the job") : absl::OkStatus();
+    });
+  }
+  SendFarewell(*last.group, *parts_.clock);
+}
+
+void JobMembership::AwaitWritersFiles() {
+  if (!spec_.runs_script() || here_->rank != 0 || left_.empty()) return;
+  const JobView& last = *left_.front();
+  const std::string& writer = last.view.members.front().worker_id;
+  if (std::ranges::contains(here_->view.members, writer, &Member::worker_id)) return;
+  const absl::Status heard =
+      AwaitFarewell(*last.group, *parts_.clock, [this] { return orders_.stop(); });
+  if (!heard.ok()) {
+    parts_.log->Info("the last saves of the writer that has left may be missing",
+                     {{"job", job_id_}, {"reason", StatusText(heard)}});
+  }
 }
 
 absl::StatusOr<Standing> JobMembership::Rendezvous(Standing& own, int64_t samples,

@@ -58,6 +58,10 @@ class JobMembership {
   // Rendezvous. Scripts need neither, since they spread their progress all the time.
   void HandOverSamples(const TrainingState& state);
   void InheritSamples(Standing& own, int64_t samples);
+  // These two need JobParts::transfers. A script's rank 0 that leaves in order uploads its files,
+  // and its successor waits for that in the next view.
+  void HandOverFiles();
+  void AwaitWritersFiles();
 
   // Merges the members' progress; `samples` are those of an epoch. Even on failure, it may lower
   // `own.epoch` (Muster::first_epoch).

@@ -63,6 +63,13 @@ void JobRecovery::OnTraining(const TrainingPlan& plan, bool no_wait) {
     clock_.emplace(spec_.checkpoint.time_share, workload_.arena().parameter_count(),
                    parts_.clock->Now());
   }
+  if (clock_.has_value() && here.group != nullptr) {
+    here.writer_pause = std::make_unique<WriterPause>(*here.group);
+    if (!spec_.runs_script()) {
+      here.read_reports =
+          std::make_unique<ReadReports>(*here.group, workload_.samples(), parts_.clock->Now());
+    }
+  }
   // From here on a saved model is out of date.
   if (!std::exchange(trained_, true)) DeleteSavedModel(parts_.saved_models, assign_.job_id());
 }
@@ -71,7 +78,16 @@ void JobRecovery::OnTrainingEnded() {
   if (const auto& barrier = membership_.here().epochs) epochs_ended_ = barrier->passed();
 }
 
+void JobRecovery::OnStep(const TrainingState& state) {
+  ReadReports* const reports = membership_.here().read_reports.get();
+  if (reports == nullptr) return;
+  if (const absl::Time now = parts_.clock->Now();
+      reports->IsDue(now) && !state.standing.read.empty())
+    reports->Send(state.unshared.RemoveFrom({*state.standing.read.rbegin()}), now);
+}
+
 TrainingState JobRecovery::ForAllMembers(TrainingState own) const {
+  if (const auto& reports = membership_.here().read_reports) reports->AddTo(own.standing.read);
   if (place_.writers == 0 || spec_.runs_script()) return own;
   own.standing.epoch = epochs_ended_;
   for (const auto& [epoch, samples] : read_) {
@@ -154,7 +170,13 @@ void JobRecovery::SaveAlone(const TrainingState& state) {
   ReplicaPlace place = place_;
   place.writers = 1;
   place.is_alone = place.writes = true;
-  checkpoints_.Save(ForAllMembers(state), place, workload_);
+  const auto save = [&] { checkpoints_.Save(ForAllMembers(state), place, workload_); };
+  WriterPause* const pause = membership_.here().writer_pause.get();
+  if (pause != nullptr && place.rank == 0) {
+    pause->During(save);
+  } else {
+    save();
+  }
   clock_->OnCheckpoint(parts_.clock->Now());
 }
 

@@ -261,8 +261,11 @@ JobRun::Next JobRun::AwaitView() {
        {"workers", absl::StrCat(here().view.size())},
        {"tuning", TuningText(tuning_)},
        {"reason", cause_.ok() ? "not a member of the job yet" : std::string(cause_.message())}});
-  if (parts_.transfers != nullptr)
-    parts_.transfers->SetWriter(here().rank == 0, [this] { return orders_.stop(); });
+  if (parts_.transfers != nullptr) {
+    if (order->left_in_order()) membership_.AwaitWritersFiles();
+    parts_.transfers->SetWriter(here().rank == 0, here().view.number,
+                                [this] { return orders_.stop(); });
+  }
   if (order->left_in_order()) membership_.InheritSamples(carried_->standing, workload_->samples());
   occasion_ = Occasion::kNewView;
   return JobRunState::kRendezvous;
@@ -380,6 +383,7 @@ JobRun::Next JobRun::Stop() {
   if (carried_.has_value()) membership_.HandOverSamples(*carried_);
   if (carried_.has_value() && orders_.suspended())
     recovery_->SaveLast(*std::move(carried_), orders_.keeps_state());
+  if (parts_.transfers != nullptr) membership_.HandOverFiles();
   return JobRunState::kStopped;
 }
 
@@ -505,6 +509,7 @@ absl::Status JobRun::MakeTrainer(std::vector<int64_t> batches, std::optional<Sta
     context.is_time_to_save = [this](absl::Duration in) {
       return recovery_->IsTimeToSave(in, !orders_.Away());
     };
+    context.after_step = [this](const TrainingState& state) { recovery_->OnStep(state); };
     context.save_alone = [this](const TrainingState& state) { recovery_->SaveAlone(state); };
     context.saved_by_other = [this] { return orders_.last_checkpoint(); };
   }

@@ -25,8 +25,9 @@ class JobTransfers {
   virtual absl::Status Begin(const gossipgrad::v1::Assign& assign, const JobSpec& spec,
                              const MayContinue& may_continue) = 0;
   // Says for each later view whether this worker is its rank 0. One that becomes it blocks until it
-  // has the files that the script has saved. A failure becomes an event of the job.
-  virtual void SetWriter(bool is_writer, const MayContinue& may_continue) = 0;
+  // has the files that the script has saved, and one that ceases to be until it has uploaded them.
+  // A failure becomes an event of the job.
+  virtual void SetWriter(bool is_writer, uint64_t view, const MayContinue& may_continue) = 0;
   // Returns at once. It replaces an older checkpoint that still waits for its turn. `paths` are
   // the files of one replica, with its manifest last.
   virtual void UploadCheckpoint(const std::string& name, uint32_t training,

@@ -16,7 +16,9 @@
 #include "core/ids.h"
 #include "core/spec/job_spec.h"
 #include "worker/elastic/epoch_barrier.h"
+#include "worker/elastic/read_reports.h"
 #include "worker/elastic/transfer_heartbeat.h"
+#include "worker/elastic/writer_pause.h"
 #include "worker/job/job_parts.h"
 #include "worker/job/job_reporter.h"
 #include "worker/job/pair_watch.h"
@@ -33,6 +35,9 @@ struct JobView {
   // Null unless only some members write checkpoints. It lasts as long as the links, since slower
   // members need this one's messages after it has ended its training.
   std::unique_ptr<EpochBarrier> epochs;
+  // Null unless the job takes checkpoints by the clock. A script needs no reports.
+  std::unique_ptr<WriterPause> writer_pause;
+  std::unique_ptr<ReadReports> read_reports;
   std::unique_ptr<JobReporter> reporter;
   std::unique_ptr<SampleLog> samples;  // null: nobody asks
 };

@@ -350,6 +350,7 @@ Trainer::Exit Trainer::TrainEpoch(uint64_t begin, uint64_t end, const EpochShare
     if (numbers_.done() > kProbeSteps) c_.workload->start_weights.reset();
     meter_.AfterStep(step, EpochsAt(step), done->loss, done->learning_rate, state_.exchange,
                      done->exchange.partner_distance, phases_);
+    if (c_.after_step) c_.after_step(state_);
     if (stepper_->EndsEarly()) return Requested();
     if (step < end) {
       GG_RETURN_IF_EXIT(Checkpoint(step));

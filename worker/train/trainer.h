@@ -50,6 +50,8 @@ struct TrainerContext {
   std::function<bool()> cut_off = nullptr;
   // After Suspend: an error gives the present step up, and with it the last checkpoint.
   std::function<absl::Status()> may_finish = absl::OkStatus;
+  // Sees the samples that this worker has read so far.
+  std::function<void(const TrainingState&)> after_step = nullptr;
   // Takes a checkpoint for which the members do not rendezvous.
   std::function<void(const TrainingState&)> save = nullptr;
   // Whether this worker should take one by the clock, if the next other one or the end is so far off.

@@ -16,7 +16,7 @@ namespace gg {
 // When something last happened, in real time.
 class LastSeen {
  public:
-  void Touch() { nanoseconds_ = absl::ToUnixNanos(RealClock().Now()); }
+  void Touch(absl::Time at = RealClock().Now()) { nanoseconds_ = absl::ToUnixNanos(at); }
   absl::Duration Age() const {
     const int64_t at = nanoseconds_;
     return at == 0 ? absl::InfiniteDuration() : RealClock().Now() - absl::FromUnixNanos(at);

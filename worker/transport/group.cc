@@ -272,7 +272,9 @@ void Group::ProbeAwaited() {
 
 absl::Duration Group::Silence(Rank peer, std::optional<Channel> channel) const {
   const bool is_peer = peer >= 0 && peer < state_->view.size() && peer != state_->self;
-  return is_peer ? state_->from[peer]->Silence(channel) : absl::InfiniteDuration();
+  if (!is_peer) return absl::InfiniteDuration();
+  return std::min(std::max(excused_.Age(), absl::ZeroDuration()),
+                  state_->from[peer]->Silence(channel));
 }
 
 std::string Group::DescribePeer(Rank peer) const {

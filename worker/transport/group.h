@@ -92,6 +92,7 @@ class Group final : public PeerGroup {
     return std::min(OwnSilence(), remote_transfer_.Age());
   }
   void NoteRemoteTransfer() override { remote_transfer_.Touch(); }
+  void ExcuseSilence(absl::Time until) override { excused_.Touch(until); }
   PeerStats stats() const override { return state_->counters.Read(); }
   std::string DescribePeer(Rank peer) const override;
 
@@ -132,6 +133,7 @@ class Group final : public PeerGroup {
   const std::unique_ptr<GroupState> state_;
   const std::unique_ptr<Wire> wire_;
   LastSeen remote_transfer_;
+  LastSeen excused_;
   // Loop's thread: tags of the Sends under way, by rank, in order.
   std::vector<std::vector<Tag>> sending_;
   // Loop's thread.

@@ -195,6 +195,8 @@ class PeerGroup {
   // Likewise, but transfers between other members count too, as NoteRemoteTransfer reports them.
   virtual absl::Duration ViewSilence() const { return OwnSilence(); }
   virtual void NoteRemoteTransfer() {}
+  // No peer counts as silent before `until`, in real time. Each call replaces the last.
+  virtual void ExcuseSilence(absl::Time /*until*/) {}
 
   virtual PeerStats stats() const = 0;  // sum over the peers
   virtual std::string DescribePeer(

@@ -58,10 +58,11 @@ class StateFeed::Node : public std::enable_shared_from_this<Node> {
     if (!listening_) Listen();  // the first time, or after the link was broken
     Inbox& inbox = inboxes_[topic];
     const auto arrived = [&] { return !inbox.posts.empty() && inbox.posts.back()->step >= step; };
-    if (timeout > absl::ZeroDuration() && !inbox.silent) {
-      inbox.silent = !RealClock().Await(
-          monitor_, [&] { return arrived() || stopped_ || !listening_; },
-          RealClock().Now() + timeout);
+    const auto is_over = [&] { return arrived() || stopped_ || !listening_; };
+    for (absl::Duration left = timeout; left > absl::ZeroDuration() && !inbox.silent;) {
+      if (RealClock().Await(monitor_, is_over, RealClock().Now() + left)) break;
+      left = timeout - group_->Silence(parent_, Channel::kTrade);
+      inbox.silent = left <= absl::ZeroDuration();
     }
     std::shared_ptr<FeedPost> newest;
     for (; !inbox.posts.empty() && inbox.posts.front()->step <= step; inbox.posts.pop_front()) {

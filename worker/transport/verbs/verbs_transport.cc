@@ -176,6 +176,10 @@ class VerbsGroup final : public PeerGroup {
     return std::min(OwnSilence(), group_->ViewSilence());
   }
   void NoteRemoteTransfer() override { group_->NoteRemoteTransfer(); }
+  void ExcuseSilence(absl::Time until) override {
+    group_->ExcuseSilence(until);
+    if (plain_.group != nullptr) plain_.group->ExcuseSilence(until);
+  }
 
   PeerStats stats() const override {
     PeerStats sum = group_->stats();
