@@ -12,7 +12,7 @@ from fake_worker import Worker
 from torch import nn
 from torch.optim import lr_scheduler, swa_utils
 
-from gossipgrad import ScriptWarning, StateError
+from gossipgrad import ScriptWarning, StateError, UsageError
 
 pytestmark = pytest.mark.filterwarnings("error::gossipgrad.ScriptWarning")
 
@@ -159,3 +159,82 @@ def test_a_scheduler_that_cannot_continue_is_refused_at_the_start():
     with pytest.raises(StateError, match=r"IteratingScheduler .* `rates`.*job\.track"):
         train(worker, scheduled(IteratingScheduler))
     assert not worker.requests
+
+
+def in_tensors(update):
+    """Keeps a copy of the weights in a list. `update` gets that list and the weights."""
+
+    def build(model, _):
+        weights = list(model.parameters())
+        copies = [weight.detach().clone() for weight in weights]
+        return torch.no_grad()(lambda: update(copies, weights)), lambda: copies
+
+    return build
+
+
+def each(update):
+    """Replaces each copy by what `update` returns for it and its weight."""
+
+    def replace(copies, weights):
+        copies[:] = map(update, copies, weights)
+
+    return replace
+
+
+AVERAGES = {
+    "mul-add": each(lambda mean, weight: mean.mul_(0.9).add_(weight.data, alpha=0.1)),
+    "lerp": each(lambda mean, weight: mean.lerp_(weight, 0.1)),
+    "sub": each(lambda mean, weight: mean.sub_(0.1 * (mean - weight))),
+    "replaced": each(lambda mean, weight: (0.1 * weight.data + 0.9 * mean).clone()),
+    "copied": each(lambda mean, weight: mean.copy_(mean * 0.9 + weight.cpu() * 0.1)),
+    "sum": each(lambda total, weight: total.add_(weight)),
+    "foreach": lambda means, weights: torch._foreach_lerp_(means, weights, 0.1),
+}
+OTHER_COPIES = {
+    "last-weights": each(lambda last, weight: last.copy_(weight)),
+    "update": each(lambda last, weight: last.sub_(weight)),
+    "scaled-update": each(lambda last, weight: (weight - last) / 0.1),
+    "masked": each(lambda mask, weight: weight * mask),
+    "pulled-back": lambda starts, weights: torch._foreach_lerp_(weights, starts, 0.1),
+    "distance": lambda starts, weights: [(0.5 * a + 0.5 * b).norm() for a, b in zip(starts, weights, strict=True)],
+}
+
+
+@pytest.mark.parametrize("kind", AVERAGES)
+def test_an_average_in_plain_tensors_is_refused_in_the_first_step(kind):
+    worker = Worker()
+    with pytest.raises(UsageError, match=r"moving average of the weights.*job\.track"):
+        train(worker, in_tensors(AVERAGES[kind]))
+    assert [request["op"] for request in worker.requests].count("next") == 1
+
+
+@pytest.mark.parametrize("kind", OTHER_COPIES)
+def test_other_arithmetic_on_the_weights_is_left_alone(kind):
+    worker = Worker()
+    train(worker, in_tensors(OTHER_COPIES[kind]))
+    assert worker.step == STEPS
+    assert not torch.overrides.has_torch_function((X,))
+
+
+def counted(rate_at, first=0):
+    """Sets the learning rate from a count of the script's own, which begins at `first`."""
+
+    def build(_, optimizer):
+        counts = itertools.count(first)
+        return lambda: optimizer.param_groups[0].update(lr=rate_at(next(counts))), list
+
+    return build
+
+
+@pytest.mark.parametrize("rate_at", [lambda step: 0.1 / (step + 1), lambda step: 0.1 ** (1 + step // 4)])
+def test_a_counter_that_starts_again_is_an_error(rate_at):
+    expected, files = checkpoint(counted(rate_at))
+    with pytest.raises(UsageError, match=r"learning rate has started again.*job\.step"):
+        resumed(files, counted(rate_at))
+    torch.testing.assert_close(resumed(files, counted(rate_at, SAVED_STEP)), expected, rtol=0, atol=0)
+
+
+def test_a_rate_that_has_returned_before_may_return_at_a_resume():
+    rates = [0.1, 0.09, 0.08, 0.1, 0.09, 0.08, 0.07] * 2
+    expected, files = checkpoint(counted(rates.__getitem__))
+    torch.testing.assert_close(resumed(files, counted(rates.__getitem__, SAVED_STEP)), expected, rtol=0, atol=0)

@@ -87,6 +87,10 @@ class Schedulers:
         self._sees_updates = False
 
     @property
+    def has_any(self) -> bool:
+        return bool(self._watched)
+
+    @property
     def periods(self) -> list[int]:
         return [watched.period for watched in self._watched]
 

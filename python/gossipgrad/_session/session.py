@@ -472,6 +472,7 @@ class Session:
         worker, state, clock, stepped = self.worker, self.state, self.clock, self.phase is Phase.IN_STEP
         gradients, leads_others = self.updates.gradients, worker.rank == 0 and worker.size > 1
         self._require_own_weights()
+        state.blends.stop()
         mixing = self.updates.mixing
         if mixing:
             mixing.end_step()
@@ -567,6 +568,9 @@ class Session:
         needs_streams = worker.size * worker.group.size > 1 or not fresh or hello.get("use_seed")
         if not state.begun and self.script.overrides.reseed and needs_streams:
             self._seeds.separate(worker.rank, hello.get("view", 0) if fresh else keys["view"], keys["step"], fresh)
+        is_own_loop = not (self.script.stored or self.script.covered)
+        if not (state.begun or state.inherited or hello.get("joins") or worker.is_absent) and is_own_loop:
+            state.blends.watch_next_update()
         state.begun = True
 
     def _send_gradients(self, keys: Request) -> Message:

@@ -35,6 +35,11 @@ class Clock:
     def in_rounds(self) -> bool:
         return bool(self.plan.get("rounds"))
 
+    @property
+    def epoch_steps(self) -> int:
+        """The planned steps of an epoch, also without a loader."""
+        return self.per_epoch or max(1, self.planned // self.plan.get("epochs", 1))
+
     def open(self, plan: Plan, planned: int, per_epoch: int) -> None:
         self.plan, self.planned, self.per_epoch = plan, planned, per_epoch
 

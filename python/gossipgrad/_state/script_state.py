@@ -16,7 +16,7 @@ from .._base.errors import Warn
 from .._base.fingerprint import fingerprint
 from .._optim.later import LaterOptimizers
 from .._optim.momentum import Momentum
-from .._optim.schedulers import Paces, Schedulers
+from .._optim.schedulers import Paces, Schedulers, learning_rates
 from .._protocol.messages import Hello, Plan, Request
 from .._replica.buffers_and_frozen import Unmixed
 from .._replica.final_model import Edits
@@ -24,9 +24,11 @@ from .._replica.model import Model, Optimizers, Overrides, plain
 from .._replica.replica import Replica
 from .._replica.training_checks import FIRST_STEPS, Checks
 from .clock import Clock
+from .first_rates import FirstRates
 from .found_objects import FoundObjects
 from .resume_state import KEY, Extras, Part, Stateful
 from .tracked_objects import Tracked
+from .weight_blends import WeightBlends
 
 _MAX_SPARE_FROZEN_BYTES = 1 << 26
 _Content = tuple[dict[str, torch.Tensor], dict[str, str]]  # of a file: tensors and metadata
@@ -78,6 +80,8 @@ class State:
         script.tracked += self._found.parts
         self.extras = Extras(model, script.tracked, stored, self.unmixed, is_first=hello["rank"] == 0)
         self.schedulers = Schedulers(model.optimizers, [*given, *self._found.schedules], script.paces, clock.planned)
+        self._first_rates = FirstRates()
+        self.blends = WeightBlends(model, script.tracked)
         self.epoch = self.order_seed = 0
         self.readers = 1  # the lanes of a stream
         self.own_streams = False  # each process reads all of its own, instead of a share
@@ -110,6 +114,10 @@ class State:
     def end_step(self) -> None:
         """Call when the script has trained a step."""
         self._has_trained = True
+        self.blends.refuse_untracked()
+        if not self.schedulers.has_any:
+            rate = learning_rates(self._model.optimizers[0])[0]
+            self._first_rates.end_step(rate, self._hello.get("joins", False), self._clock.disturbed)
         self.schedulers.end_step()
         self._clock.local_step += 1
         if not self._clock.consulted and (name := self.schedulers.astray()):
@@ -221,7 +229,12 @@ class State:
         pace = {"planned_per_epoch": clock.per_epoch, "left_lock_step": clock.disturbed, "local": clock.local_step}
         schedules = {name: getattr(self.schedulers, name) for name in ("planned", "taken", "periods")}
         replica = {"readers": self.readers, "companions": list(self.replica.copies.iterate_keys)}
-        return self.extras.content({**loop, **pace, **schedules, **replica, "own_streams": self.own_streams})
+        rest = {"own_streams": self.own_streams, "rates": self._first_rates.state(), "ends_epoch": self._ends_epoch()}
+        return self.extras.content({**loop, **pace, **schedules, **replica, **rest})
+
+    def _ends_epoch(self) -> bool:
+        clock = self._clock
+        return clock.ended_epoch is not None or (clock.position + 1) % clock.epoch_steps == 0
 
     def set(self, what: str, file: bytearray) -> None:
         if what == "buffers":
@@ -262,6 +275,9 @@ class State:
         self.own_streams |= loop.get("own_streams", False)
         ratio, periods = own_per_epoch / (clock.per_epoch or 1) or 1.0, loop.get("periods", ())
         self.schedulers.resume(loop["planned"], loop["taken"], ratio, periods, self._script.asked_length)
+        if not self._has_trained:
+            rates = loop.get("rates") if loop["plan"] == clock.plan else None
+            self._first_rates.load(rates, loop.get("ends_epoch", True))
         self.replica.copies.note_loaded(loop.get("companions", []))
         if self.inherited:
             self._found.note_inherited()
