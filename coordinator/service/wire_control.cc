@@ -22,7 +22,7 @@ namespace v1 = gossipgrad::v1;
   X(schedule_fingerprint) X(data_fingerprint) X(model_fingerprint) X(parameter_count) \
   X(steps_per_epoch) X(total_steps) X(transport) X(model_file_checksum) X(shuffles_first_shards) \
   X(sends_16_bits) X(epochs) X(training) X(rounds) X(ranks) X(saves_on_notice) X(bits) \
-  X(mixes_momentum)
+  X(mixes_momentum) X(set_up_results)
 #define GG_PROGRESS_FIELDS(X)                                                        \
   X(step) X(epoch) X(loss) X(learning_rate) X(samples_per_second) X(comm_wait_ratio) \
   X(skipped_exchanges) X(partner_distance) X(completing) X(ring_wait_ratio) \
@@ -206,6 +206,7 @@ v1::CoordinatorMessage ToWire(const command::Assign& body) {
   assign->set_joins(body.joins);
   assign->set_newest_checkpoint(body.newest_checkpoint);
   assign->set_keeps_saved_output(true);
+  assign->set_set_up_results(body.set_up_results);
   assign->set_first_start(body.first_start);
   assign->set_restarts(static_cast<uint32_t>(body.restarts));
   return message;

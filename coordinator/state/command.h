@@ -33,6 +33,7 @@ struct Assign {
   bool first_start = false;
   int64_t restarts = 0;
   std::string newest_checkpoint = {};
+  std::string set_up_results = {};  // as on the wire
 };
 struct Begin {
   std::string job_id;

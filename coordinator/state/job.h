@@ -108,6 +108,7 @@ struct PreparedReport {
   bool saves_on_notice = false;
   uint32_t bits = 0;
   bool mixes_momentum = false;
+  std::string set_up_results = {};
   friend bool operator==(const PreparedReport&, const PreparedReport&) = default;
 };
 

@@ -152,7 +152,7 @@ class Results(TeamTest):
             [ $RANK = 0 ] || exec 7>>saved/1/$RANK
             sleep 7; echo waited; sleep 100"""
         team.shell("job", text, "--workers", 2, checkpoint__folder="saved")
-        wait_for(lambda: any(each.get("uploaded") for each in team.status("job")["checkpoints"]), "the upload", every=0.5)
+        wait_for(lambda: any(each.get("uploaded") for each in team.status("job")["checkpoints"]), "an upload")
         (self.folder / "go").touch()
         team.await_log("job", "waited")
         team.kill("box2")

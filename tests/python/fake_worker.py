@@ -181,7 +181,7 @@ class Worker:
         tensors = {"weights", "buffers", "unmixed_buffers", "mirrored", "scratch", "layout", "codec", "has_16_bits"}
         tensors |= {"momentum", "momentum_obstacle", "first_moments", "second_moments"}
         assert (
-            plan.keys() - {"start", "start_read", "warnings", "device", "traits"}
+            plan.keys() - {"start", "start_read", "warnings", "device", "traits", "set_up_results"}
             == {"op", "version", "epochs", "gaps", "processes", "cuts", *tensors} | length
         )
         assert len(plan["cuts"]) == len(plan["weights"])

@@ -117,7 +117,8 @@ absl::StatusOr<std::unique_ptr<Workload>> MakeScript(const ScriptHost& host,
                              .group = request.group,
                              .may_continue = request.may_continue,
                              .may_wait_for_members = request.may_wait_for_members,
-                             .cache_dir = request.parts.cache_dir},
+                             .cache_dir = request.parts.cache_dir,
+                             .set_up_results = request.set_up_results},
                             std::move(process));
 }
 

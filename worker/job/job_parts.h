@@ -49,6 +49,7 @@ struct WorkloadRequest {
   std::function<void()> bind_thread;
   std::function<void()> on_thread_start;            // frees a helper thread from that binding
   std::map<std::string, std::string> secrets = {};  // as in Assign
+  std::string set_up_results = {};                  // likewise
 };
 
 // A job with spec.script.ddp, which has no workload. It has not entered a view yet.

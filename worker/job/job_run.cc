@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <ranges>
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
@@ -31,6 +32,9 @@ constexpr absl::Duration kLinger = absl::Seconds(15);
 // Members come into a new view when they have finished their step or evaluation.
 constexpr absl::Duration kMinRendezvousTimeout = absl::Minutes(2);
 constexpr int kSlowestEvaluation = 10;  // times this worker's longest
+
+// Several, so that the coordinator still has them when it replaces a lost rank 0.
+constexpr Rank kRanksWithSetUpResults = 8;
 
 constexpr absl::string_view kSlicesLost =
     "every group of exchange algorithm hybrid has lost a worker, and with it slices of the model";
@@ -467,7 +471,8 @@ absl::Status JobRun::MakeWorkload() {
                },
            .bind_thread = [this] { placed_.emplace(parts_.compute.PlacementFor(spec_.workers)); },
            .on_thread_start = [this] { UnbindThread(); },
-           .secrets = {assign_.secrets().begin(), assign_.secrets().end()}}));
+           .secrets = {assign_.secrets().begin(), assign_.secrets().end()},
+           .set_up_results = assign_.set_up_results()}));
   MakeRecovery();
   return absl::OkStatus();
 }
@@ -560,6 +565,9 @@ void JobRun::ReportPrepared(const View& view) {
   prepared.set_training(facts.training);
   prepared.mutable_traits()->insert(facts.traits.begin(), facts.traits.end());
   prepared.set_device(facts.device);
+  if (std::ranges::contains(view.members | std::views::take(kRanksWithSetUpResults),
+                            parts_.worker_id, &Member::worker_id))
+    prepared.set_set_up_results(facts.set_up_results);
   prepared.set_rounds(facts.rounds);
   prepared.set_mixes_momentum(facts.mixes_momentum);
   prepared.set_transport(transport_);

@@ -68,6 +68,7 @@ class ScriptWorkload final : public Workload {
          {"replicas", spec.workers.max < limits::kMaxWorkers ? spec.workers.max : spec.workers.min},
          {"processes", spec.script.processes},
          {"joins", options_.joins},
+         {"set_up_results", options_.set_up_results},
          {"traits", spec.script.mismatch != "ignore"},
          {"final_average", spec.exchange.final_average},
          // A job that resumes another must not repeat its random numbers.
@@ -157,7 +158,8 @@ class ScriptWorkload final : public Workload {
         .traits = declared_.description.traits,
         .device = declared_.description.device,
         .rounds = declared_.rounds,
-        .mixes_momentum = declared_.momentum != 0};
+        .mixes_momentum = declared_.momentum != 0,
+        .set_up_results = declared_.description.set_up_results};
   }
 
   absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const override {

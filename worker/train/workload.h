@@ -164,6 +164,7 @@ struct WorkloadFacts {
   std::string device = {};
   bool rounds = false;
   bool mixes_momentum = true;  // gossip can reach the momentum of its optimizer
+  std::string set_up_results = {};
 };
 
 class Workload {

@@ -25,6 +25,13 @@ std::string Introduce(const WorkerInfo& worker) {
                       ")");
 }
 
+std::string SetUpResults(const Job& job) {
+  const auto found = std::ranges::find_if(job.members, [](const JobMember& member) {
+    return member.prepared.has_value() && !member.prepared->set_up_results.empty();
+  });
+  return found == job.members.end() ? "" : found->prepared->set_up_results;
+}
+
 // Nobody is about to finish, and no complaint waits for its explanation.
 bool IsInFullSwing(const Job& job) {
   return job.state == JobState::kRunning && !IsUnsettled(job) &&
@@ -210,9 +217,9 @@ Decision Invite(const ClusterState& state, const Job& job, std::vector<const Wor
   std::vector<std::string> names;
   for (const Worker* const worker : workers) {
     decision.events.emplace_back(event::NewcomerAssigned{job.id, worker->info, now});
-    Tell(state, worker->info.worker_id,
-         command::Assign{job.id, specs.For(worker->info), job.shared.view, -1, /*joins=*/true},
-         &decision);
+    command::Assign assign{job.id, specs.For(worker->info), job.shared.view, -1, /*joins=*/true};
+    assign.set_up_results = SetUpResults(job);
+    Tell(state, worker->info.worker_id, std::move(assign), &decision);
     names.push_back(Introduce(worker->info));
   }
   decision.log.push_back(absl::StrCat(Describe(job), ": ", ListSome(job, names, ", "),

@@ -7,6 +7,7 @@ could not change its size. torch itself, and with it DDP and FSDP, keeps seeing 
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import inspect
 import itertools
@@ -64,9 +65,15 @@ def _fill(targets: list[Tensor] | None, parts: list[Tensor]) -> None:
 
 
 def _from_source(name: str, value: Any, call: dict[str, Any]) -> Any:
-    """Without the source, as on a worker that joins, a process keeps its own value."""
+    """Without the source, a process keeps its own value. One that joins repeats the first ones' set-up."""
     source = call["src"] or call.get("group_src") or 0
     received = _collect(name, [value] if world.shard == source else [])[source]
+    if name == "broadcast" and world.spans_job and not hasattr(world.session, "script"):
+        if world.joins:
+            with contextlib.suppress(RuntimeError):  # Such as a model's weights, which it gets later.
+                received = world.session.set_up_calls.replay(name, value, world.session.device)
+        elif not world.session.worker.is_absent:
+            world.session.set_up_calls.record(received or [value])
     if not received and world.shard != source:  # else it has just become the source
         world.warn_of_miss(name)
     return (received or [value])[0]

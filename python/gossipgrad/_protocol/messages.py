@@ -56,6 +56,7 @@ class Request(Plan, total=False):
     start_read: int
     processes: int
     gaps: bool
+    set_up_results: str
     # open, describe
     device: str
     traits: dict[str, str]
@@ -107,6 +108,7 @@ class Hello(TypedDict, total=False):
     seed: int
     use_seed: bool
     joins: bool
+    set_up_results: str
     replicas: int
     processes: int
     sync: Literal["none", "gradients"]

@@ -34,6 +34,7 @@ from .call_handler import Calls
 from .collective_calls import CollectiveCalls
 from .grace import Grace
 from .mixing import Mixing
+from .set_up_calls import SetUpCalls
 from .succession import Succession
 from .updates import Updates
 from .worker import Worker
@@ -72,6 +73,7 @@ class Session:
         self.knows_rank = False  # the script has read job.rank or job.seed, so its data may differ on purpose
         self._steps = count()  # of this process, beside other workers
         self._collective_calls = CollectiveCalls(worker, lambda: self.state.replica)
+        self.set_up_calls = SetUpCalls(worker.hello.get("set_up_results", ""))
         self.grace_ends: Callable[[], float | None] = lambda: None  # As Signals.grace_ends().
         self._is_leaving = False  # The script has left its loop after SIGTERM.
         worker.on_stopped = self._begin_grace
@@ -176,7 +178,9 @@ class Session:
             "processes": worker.group.size,
             "gaps": gaps,
             "device": device_name(model.device),
+            "set_up_results": self.set_up_calls.text,
         }
+        worker.hello["set_up_results"] = self.set_up_calls.text  # for a restart of this script
         # Once: the data of a later training may follow from the first, and a restarted script's `open` is not sent.
         if worker.hello.pop("traits", False) and worker.group.rank == 0:
             data = data_traits.of_dataset(dataset, lambda: self.knows_rank or len(set(seeds)) > 1)
@@ -381,11 +385,16 @@ class Session:
         return last
 
     def gather(self, value: Any, method: str = "gather") -> list[Any]:
+        if not self.clock.plan and self.worker.hello.get("joins"):
+            return self.set_up_calls.replay(method, value, self.device)
         if (values := self.collect(value, self.device, first_only=method == "agree", repeats=True)) is None:
             self.worker.warn(f"job.{method}() has only this worker's own value: {self.why_alone}")
         elif self.at_round_end and self._gathers.came_late:
             self.worker.warn(f"job.{method}() lacks the values of the workers that had passed that call")
-        return values or [value]
+        values = values or [value]
+        if not (self.clock.plan or self.worker.is_absent):
+            self.set_up_calls.record(values[:1] if method == "agree" else values)
+        return values
 
     @property
     def why_alone(self) -> str:

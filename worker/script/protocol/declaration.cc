@@ -96,7 +96,8 @@ absl::StatusOr<std::vector<size_t>> ParseCuts(const nlohmann::json& lists,
 }  // namespace
 
 ScriptDescription ParseDescription(const nlohmann::json& request) {
-  ScriptDescription description{.device = TextIn(request, "device")};
+  ScriptDescription description{.device = TextIn(request, "device"),
+                                .set_up_results = TextIn(request, "set_up_results")};
   const auto traits = request.find("traits");
   if (traits == request.end() || !traits->is_object()) return description;
   for (const auto& trait : traits->items()) {

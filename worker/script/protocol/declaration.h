@@ -26,6 +26,7 @@ inline constexpr size_t kMaxScriptFloats = 64'000'000'000;
 struct ScriptDescription {
   std::string device = {};
   std::map<std::string, std::string> traits = {};
+  std::string set_up_results = {};
 };
 ScriptDescription ParseDescription(const nlohmann::json& request);
 

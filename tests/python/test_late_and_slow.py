@@ -1,0 +1,59 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A worker that comes late gets the results of the set-up, and a slow checkpoint costs no exchange."""
+
+import json
+import sys
+
+import pytest
+import torch
+from fake_worker import Worker
+from script_cluster import ROOT, Team, wait_for
+
+COMMAND = [sys.executable, ROOT / "tests/python/scripts/slow_copy.py"]
+
+
+@pytest.fixture
+def team(tmp_path):
+    with Team(tmp_path) as made:
+        made.open()
+        yield made
+
+
+def start(team, workers, copy_seconds, **fields):
+    for number in range(workers):
+        team.add_worker(f"box{number}")
+    team.submit("job", [*COMMAND, team.project, copy_seconds], "--workers", workers, **fields)
+
+
+def test_a_worker_that_replaces_rank_0_gets_the_results_of_the_calls_before_the_loop(team):
+    start(team, 2, 0)
+    wait_for(lambda: team.status("job")["progress"]["step"] > 0, "a step", every=0.2)
+    team.kill("box0")
+    team.add_worker("spare")
+    wait_for(lambda: team.events("job", "WorkerJoined"), "the spare to join", every=0.2)
+    first, *others = (json.loads(path.read_text()) for path in team.project.glob("results-*"))
+    assert others == [first, first]
+    assert len(first[1]) == 2
+
+
+@pytest.mark.filterwarnings("ignore::gossipgrad.ScriptWarning")  # The stand-in answers no gather.
+def test_a_late_worker_refuses_a_large_value_that_differs():
+    def agree(worker, value):
+        model = torch.nn.Linear(1, 1)
+        with worker:
+            job = worker.join(model, torch.optim.SGD(model.parameters()))
+            job.agree(value)
+            list(job.steps(1))
+        return worker.plan["set_up_results"]
+
+    results = agree(Worker(), torch.zeros(100_000))
+    assert len(results) < 100
+    with pytest.raises(RuntimeError, match=r"job\.agree\(\) before the loop .* 256 KiB"):
+        agree(Worker(joins=True, set_up_results=results), torch.ones(100_000))
+
+
+def test_nobody_skips_an_exchange_while_rank_0_copies_its_state(team):
+    start(team, 4, 4, exchange__deadline_seconds=3, exchange__adaptive_deadline="false")
+    (checkpoint, *_) = wait_for(lambda: team.status("job")["checkpoints"], "a checkpoint", every=0.3)
+    wait_for(lambda: team.status("job")["progress"]["step"] > checkpoint["step"] + 20, "more steps", every=0.3)
+    assert [worker["skipped_exchanges"] for worker in team.status("job")["workers"]] == [0] * 4
