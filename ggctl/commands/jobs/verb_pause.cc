@@ -35,6 +35,7 @@ double SecondsToCheckpoint(const v1::Job& job) {
   if (p.eta_seconds() < 0 || p.step() == 0 || p.step() >= p.total_steps() || !(p.epoch() > 0))
     return -1;
   const v1::CheckpointSpec& spec = job.spec().checkpoint();
+  if (spec.every_steps() == 0 && spec.every_epochs() == 0) return -1;  // It takes one at once.
   const double step = static_cast<double>(p.step()), total = static_cast<double>(p.total_steps());
   const auto next = [](double done, int64_t every) {
     return (std::floor(done / static_cast<double>(every)) + 1) * static_cast<double>(every);
