@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Schedulers, scalers and moving averages that the script has not passed to job.track()."""
 
+import contextlib
 import copy
 import functools
 import importlib
@@ -194,6 +195,8 @@ OTHER_COPIES = {
     "last-weights": each(lambda last, weight: last.copy_(weight)),
     "update": each(lambda last, weight: last.sub_(weight)),
     "scaled-update": each(lambda last, weight: (weight - last) / 0.1),
+    "negated-update": each(lambda last, weight: last.add_(weight, alpha=-1)),
+    "midpoint": each(lambda _, weight: torch.lerp(torch.zeros_like(weight), weight, 0.5)),
     "masked": each(lambda mask, weight: weight * mask),
     "pulled-back": lambda starts, weights: torch._foreach_lerp_(weights, starts, 0.1),
     "distance": lambda starts, weights: [(0.5 * a + 0.5 * b).norm() for a, b in zip(starts, weights, strict=True)],
@@ -201,11 +204,51 @@ OTHER_COPIES = {
 
 
 @pytest.mark.parametrize("kind", AVERAGES)
-def test_an_average_in_plain_tensors_is_refused_in_the_first_step(kind):
+def test_an_average_in_plain_tensors_is_refused_in_the_second_step(kind):
     worker = Worker()
     with pytest.raises(UsageError, match=r"moving average of the weights.*job\.track"):
         train(worker, in_tensors(AVERAGES[kind]))
-    assert [request["op"] for request in worker.requests].count("next") == 1
+    assert [request["op"] for request in worker.requests].count("next") == 2
+
+
+class Copies:
+    """Its state is a copy of the tensors."""
+
+    def __init__(self, tensors):
+        self.tensors = tensors
+
+    def state_dict(self):
+        return [tensor.detach().double() for tensor in self.tensors]
+
+    def load_state_dict(self, state):
+        self.tensors[:] = state
+
+
+@pytest.mark.parametrize("tracks_average", [False, True])
+def test_a_late_and_rare_average_must_itself_be_tracked(tracks_average):
+    model = nn.Linear(4, 1)
+    optimizer = torch.optim.SGD(model.parameters(), 0.1)
+    update, averages = in_tensors(AVERAGES["replaced"])(model, optimizer)
+    best = [weight.detach().clone() for weight in model.parameters()]
+    refusal = contextlib.nullcontext() if tracks_average else pytest.raises(UsageError, match="moving average")
+    with refusal, Worker() as worker:
+        job = worker.join(model, optimizer)
+        job.track(Copies(averages() if tracks_average else best))
+        for step in job.steps(30):
+            model(X).square().mean().backward()
+            optimizer.step()
+            if step % 10 == 9:
+                update()
+    assert worker.step == (30 if tracks_average else 19)
+
+
+def test_a_found_average_that_has_not_moved_yet_is_not_refused():
+    def warming_up(model, optimizer):
+        optimizer.param_groups[0]["lr"] = 0
+        return copied(model, optimizer)
+
+    weights, averages = train(Worker(), warming_up)
+    torch.testing.assert_close(averages, weights)
 
 
 @pytest.mark.parametrize("kind", OTHER_COPIES)
@@ -229,12 +272,30 @@ def counted(rate_at, first=0):
 @pytest.mark.parametrize("rate_at", [lambda step: 0.1 / (step + 1), lambda step: 0.1 ** (1 + step // 4)])
 def test_a_counter_that_starts_again_is_an_error(rate_at):
     expected, files = checkpoint(counted(rate_at))
-    with pytest.raises(UsageError, match=r"learning rate has started again.*job\.step"):
+    with pytest.raises(UsageError, match=r"learning rate has started again.*job\.progress"):
         resumed(files, counted(rate_at))
     torch.testing.assert_close(resumed(files, counted(rate_at, SAVED_STEP)), expected, rtol=0, atol=0)
 
 
-def test_a_rate_that_has_returned_before_may_return_at_a_resume():
-    rates = [0.1, 0.09, 0.08, 0.1, 0.09, 0.08, 0.07] * 2
+def test_a_variable_that_is_multiplied_now_and_then_is_an_error_at_its_next_change():
+    def decayed(_, optimizer):
+        counts = itertools.count(1)
+
+        def after_update():
+            if (count := next(counts)) % 3 == 0:
+                optimizer.param_groups[0]["lr"] = 0.1 * 0.8 ** (count // 3)
+
+        return after_update, list
+
+    with pytest.raises(UsageError, match="learning rate has started again"):
+        resumed(checkpoint(decayed)[1], decayed)
+
+
+@pytest.mark.parametrize(
+    "rates",
+    [[0.1, 0.09, 0.08, 0.1, 0.09, 0.08, 0.07] * 2, [0.005, 0.01, *[0.1] * 7, *[0.01] * 3]],
+    ids=["cycles", "warm-up-and-decay"],
+)
+def test_a_schedule_may_return_to_an_early_rate_by_itself(rates):
     expected, files = checkpoint(counted(rates.__getitem__))
     torch.testing.assert_close(resumed(files, counted(rates.__getitem__, SAVED_STEP)), expected, rtol=0, atol=0)

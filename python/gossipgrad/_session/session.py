@@ -481,7 +481,7 @@ class Session:
         worker, state, clock, stepped = self.worker, self.state, self.clock, self.phase is Phase.IN_STEP
         gradients, leads_others = self.updates.gradients, worker.rank == 0 and worker.size > 1
         self._require_own_weights()
-        state.blends.stop()
+        state.blends.pause()
         mixing = self.updates.mixing
         if mixing:
             mixing.end_step()
@@ -544,6 +544,7 @@ class Session:
         self.state.final, self.clock.progress = True, 1.0
         self.updates.end()
         self.state.later.stop()
+        self.state.blends.stop()
         adapter_hint.is_outside_job = True
         for key in self.state.later.pending if self.state.begun else ():
             self.worker.warn(
@@ -579,7 +580,7 @@ class Session:
             self._seeds.separate(worker.rank, hello.get("view", 0) if fresh else keys["view"], keys["step"], fresh)
         is_own_loop = not (self.script.stored or self.script.covered)
         if not (state.begun or state.inherited or hello.get("joins") or worker.is_absent) and is_own_loop:
-            state.blends.watch_next_update()
+            state.blends.watch()
         state.begun = True
 
     def _send_gradients(self, keys: Request) -> Message:

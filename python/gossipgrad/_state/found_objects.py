@@ -69,6 +69,11 @@ class FoundObjects:
         if not all(safetensors.is_storable(each.state_dict()) for each in schedulers_in(self.schedules)):
             self.schedules = []
 
+    def module_tensors(self) -> list[torch.Tensor]:
+        """Returns those of the found modules, whether they have changed or not."""
+        modules = [state for state in self._states if isinstance(state, ModuleState)]
+        return [tensor for state in modules for tensor in state.tensors().values()]
+
     def note_inherited(self) -> None:
         """Call when a trained state is loaded. That of an earlier release, or of another script, may lack some."""
         for state in self._states:

@@ -124,7 +124,7 @@ class ModuleState:
         self._on_change: Callable[[], None] = lambda: None
 
     def state_dict(self) -> dict[str, Any]:
-        tensors = self._tensors()
+        tensors = self.tensors()
         for name, tensor in tensors.items():
             if name not in self._changed and fingerprint(tensor) != self._at_start[name]:
                 self._changed.add(name)
@@ -144,7 +144,7 @@ class ModuleState:
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
         self._changed.update(state["tensors"])
-        for name, tensor in self._tensors().items():
+        for name, tensor in self.tensors().items():
             if (saved := state["tensors"].get(name)) is None:
                 continue
             if saved.shape == tensor.shape:
@@ -159,7 +159,7 @@ class ModuleState:
         if not self._is_loaded:
             self._on_change = report
 
-    def _tensors(self) -> dict[str, torch.Tensor]:
+    def tensors(self) -> dict[str, torch.Tensor]:
         module = self._module()
         tensors = {} if module is None else own_tensors(module, ())
         return {name: tensor for name, tensor in tensors.items() if name in self._at_start}

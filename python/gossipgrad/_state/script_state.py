@@ -81,7 +81,7 @@ class State:
         self.extras = Extras(model, script.tracked, stored, self.unmixed, is_first=hello["rank"] == 0)
         self.schedulers = Schedulers(model.optimizers, [*given, *self._found.schedules], script.paces, clock.planned)
         self._first_rates = FirstRates()
-        self.blends = WeightBlends(model, script.tracked)
+        self.blends = WeightBlends(model, script.tracked, self._found.module_tensors)
         self.epoch = self.order_seed = 0
         self.readers = 1  # the lanes of a stream
         self.own_streams = False  # each process reads all of its own, instead of a share
@@ -117,7 +117,7 @@ class State:
         self.blends.refuse_untracked()
         if not self.schedulers.has_any:
             rate = learning_rates(self._model.optimizers[0])[0]
-            self._first_rates.end_step(rate, self._hello.get("joins", False), self._clock.disturbed)
+            self._first_rates.end_step(rate, self._hello.get("joins", False))
         self.schedulers.end_step()
         self._clock.local_step += 1
         if not self._clock.consulted and (name := self.schedulers.astray()):
