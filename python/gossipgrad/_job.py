@@ -241,7 +241,8 @@ class Job:
             value: Numbers, strings, small tensors, or plain containers of them.
 
         Returns:
-            The writer's value, or its successor's if the writer is lost meanwhile.
+            The writer's value, or its successor's if the writer is lost meanwhile. Before the loop, a joining or
+            resumed worker gets the value of the job's first start.
 
         Raises:
             UsageError: Another worker has continued without the call.

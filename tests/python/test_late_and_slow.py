@@ -36,6 +36,24 @@ def test_a_worker_that_replaces_rank_0_gets_the_results_of_the_calls_before_the_
     assert len(first[1]) == 2
 
 
+def test_a_job_that_resumes_on_other_machines_agrees_on_the_same_value_and_gathers_again(team):
+    start(team, 2, 0)
+    wait_for(lambda: any(each.get("uploaded") for each in team.status("job")["checkpoints"]), "an upload", every=0.3)
+    paths = list(team.project.glob("results-*"))
+    agreed, gathered, _ = json.loads(paths[0].read_text())
+    for path in paths:
+        path.unlink()
+    for name in "box0", "box1":
+        team.kill(name)
+    for name in "box2", "box3":
+        team.add_worker(name)
+    wait_for(lambda: team.events("job", "Resized"), "the resume", every=0.3)
+    first, second = (json.loads(path.read_text()) for path in team.project.glob("results-*"))
+    assert first == second
+    assert first[0] == agreed
+    assert not set(first[1]) & set(gathered)
+
+
 @pytest.mark.filterwarnings("ignore::gossipgrad.ScriptWarning")  # The stand-in answers no gather.
 def test_a_late_worker_refuses_a_large_value_that_differs():
     def agree(worker, value):

@@ -109,14 +109,6 @@ absl::StatusOr<uint64_t> WriteParts(const std::string& run_folder, const std::st
   return bytes;
 }
 
-absl::StatusOr<CheckpointManifest> ManifestOf(const StoredCheckpoint& checkpoint, Rank replica) {
-  const std::string path = PathOf(checkpoint.folder, FileOf(replica, kManifestEnd));
-  GG_ASSIGN_OR_RETURN(const std::string text, platform::ReadFile(path, kMostManifest));
-  absl::StatusOr<CheckpointManifest> manifest = ReadManifest(text);
-  if (!manifest.ok()) return Annotate(manifest.status(), path);
-  return manifest;
-}
-
 std::vector<Rank> ReplicasIn(const fs::path& folder) {
   std::vector<Rank> replicas;
   std::error_code error;
@@ -211,6 +203,14 @@ std::vector<StoredCheckpoint> ListCheckpoints(const std::string& folder) {
   std::sort(found.begin(), found.end(),
             [](const StoredCheckpoint& a, const StoredCheckpoint& b) { return a.id > b.id; });
   return found;
+}
+
+absl::StatusOr<CheckpointManifest> ManifestOf(const StoredCheckpoint& checkpoint, Rank replica) {
+  const std::string path = PathOf(checkpoint.folder, FileOf(replica, kManifestEnd));
+  GG_ASSIGN_OR_RETURN(const std::string text, platform::ReadFile(path, kMostManifest));
+  absl::StatusOr<CheckpointManifest> manifest = ReadManifest(text);
+  if (!manifest.ok()) return Annotate(manifest.status(), path);
+  return manifest;
 }
 
 absl::StatusOr<CheckpointManifest> CheckReplica(const StoredCheckpoint& checkpoint, Rank replica) {

@@ -43,6 +43,8 @@ std::string AdviceOfRunsIn(const std::string& folder);
 std::vector<std::string> FilesOfReplica(const std::string& run_folder, const CheckpointId& id,
                                         Rank replica);
 
+// Reads none of the files that it lists.
+absl::StatusOr<CheckpointManifest> ManifestOf(const StoredCheckpoint& checkpoint, Rank replica);
 // Reads every byte of its files.
 absl::StatusOr<CheckpointManifest> CheckReplica(const StoredCheckpoint& checkpoint, Rank replica);
 StoredReplica Locate(const StoredCheckpoint& checkpoint, const CheckpointManifest& manifest);

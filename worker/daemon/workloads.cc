@@ -118,6 +118,7 @@ absl::StatusOr<std::unique_ptr<Workload>> MakeScript(const ScriptHost& host,
                              .may_continue = request.may_continue,
                              .may_wait_for_members = request.may_wait_for_members,
                              .cache_dir = request.parts.cache_dir,
+                             .resumes = request.resumes,
                              .set_up_results = request.set_up_results},
                             std::move(process));
 }

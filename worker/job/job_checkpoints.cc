@@ -15,6 +15,7 @@
 #include "platform/file.h"
 #include "worker/checkpoint/outer_state.h"
 #include "worker/job/job_files.h"
+#include "worker/job/set_up_results.h"
 
 namespace gg {
 namespace {
@@ -228,6 +229,8 @@ void JobCheckpoints::Save(const TrainingState& state, const ReplicaPlace& place,
   }
   last_cost_seconds_ = absl::ToDoubleSeconds(parts_.clock->Now() - asked);
   if (!copy.ok()) return Tell(id, state, place, 0, 0, copy.status());
+  if (!facts_.set_up_results.empty() && copy->recipe.has_value())
+    copy->recipe->settings[SetUpResultsKey(spec_, job_id_)] = facts_.set_up_results;
   CheckpointManifest manifest;
   manifest.job = spec_.name;
   manifest.replica = place.rank;

@@ -49,7 +49,8 @@ struct WorkloadRequest {
   std::function<void()> bind_thread;
   std::function<void()> on_thread_start;            // frees a helper thread from that binding
   std::map<std::string, std::string> secrets = {};  // as in Assign
-  std::string set_up_results = {};                  // likewise
+  bool resumes = false;             // a script's first members may begin with a checkpoint
+  std::string set_up_results = {};  // as in Assign, or of this worker's newest checkpoint
 };
 
 // A job with spec.script.ddp, which has no workload. It has not entered a view yet.

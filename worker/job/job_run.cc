@@ -21,6 +21,7 @@
 #include "worker/elastic/batch_shares.h"
 #include "worker/exchange/schedule_of.h"
 #include "worker/job/job_files.h"
+#include "worker/job/set_up_results.h"
 
 namespace gg {
 namespace {
@@ -450,6 +451,8 @@ absl::Status JobRun::Enter(View view, Rank rank) {
 
 absl::Status JobRun::MakeWorkload() {
   const int members = assign_.view().members_size();
+  const bool resumes = spec_.runs_script() && !assign_.joins() &&
+                       (!assign_.first_start() || !spec_.checkpoint.resume_from.empty());
   GG_ASSIGN_OR_RETURN(
       workload_,
       parts_.make_workload(
@@ -472,7 +475,9 @@ absl::Status JobRun::MakeWorkload() {
            .bind_thread = [this] { placed_.emplace(parts_.compute.PlacementFor(spec_.workers)); },
            .on_thread_start = [this] { UnbindThread(); },
            .secrets = {assign_.secrets().begin(), assign_.secrets().end()},
-           .set_up_results = assign_.set_up_results()}));
+           .resumes = resumes,
+           .set_up_results =
+               resumes ? StoredSetUpResults(spec_, job_id_) : assign_.set_up_results()}));
   MakeRecovery();
   return absl::OkStatus();
 }

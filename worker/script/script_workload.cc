@@ -68,7 +68,7 @@ class ScriptWorkload final : public Workload {
          {"replicas", spec.workers.max < limits::kMaxWorkers ? spec.workers.max : spec.workers.min},
          {"processes", spec.script.processes},
          {"joins", options_.joins},
-         {"set_up_results", options_.set_up_results},
+         {"set_up_results", EarlierSetUpResults()},
          {"traits", spec.script.mismatch != "ignore"},
          {"final_average", spec.exchange.final_average},
          // A job that resumes another must not repeat its random numbers.
@@ -353,6 +353,15 @@ class ScriptWorkload final : public Workload {
     if (lazy == nullptr) return absl::FailedPreconditionError("this device cannot mirror weights");
     lazy->Mirror({arena_->weights(), arena_->buffers()}, *replica_);
     return absl::OkStatus();
+  }
+
+  // One member may be the only one with the checkpoint. A failure recurs in the script's gathers.
+  std::string EarlierSetUpResults() const {
+    if (!options_.resumes || options_.group == nullptr) return options_.set_up_results;
+    const auto all =
+        AllGather(*options_.group, RealClock(), trade_steps::kSetUpResults, options_.set_up_results,
+                  absl::InfiniteDuration(), options_.may_wait_for_members);
+    return all.ok() ? std::ranges::max(*all) : options_.set_up_results;
   }
 
   // Serves the gathers by which the scripts of the first view make their models equal.

@@ -28,7 +28,8 @@ struct ScriptOptions {
   std::function<absl::Status()> may_continue;          // an error when the job is stopped
   std::function<absl::Status()> may_wait_for_members;  // as in WorkloadRequest
   std::string cache_dir = {};                          // "" = none
-  std::string set_up_results = {};                     // as in gossipgrad.v1.Assign
+  bool resumes = false;                                // these two are as in WorkloadRequest
+  std::string set_up_results = {};
 };
 
 // Returns when the script has declared its model and asks for its first step.

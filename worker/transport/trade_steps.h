@@ -14,8 +14,10 @@ namespace gg::trade_steps {
 
 // A built-in job gives all steps to its sample ring (worker/trade/ring_link.h).
 
-// A script job first gathers what makes the models equal, before any meeting.
-inline constexpr uint64_t kFirstOpeningGather = 0;
+// Before any meeting, a script job gathers what its checkpoints say of its set-up, and then what
+// makes the models equal.
+inline constexpr uint64_t kSetUpResults = 0;
+inline constexpr uint64_t kFirstOpeningGather = 1;
 // Meeting m, one collective of the script, has the steps from m * kPerMeeting on. It expires them.
 inline constexpr uint64_t kPerMeeting = 8;
 // One step for each post of a StateFeed.

@@ -73,7 +73,7 @@ def _from_source(name: str, value: Any, call: dict[str, Any]) -> Any:
             with contextlib.suppress(RuntimeError):  # Such as a model's weights, which it gets later.
                 received = world.session.set_up_calls.replay(name, value, world.session.device)
         elif not world.session.worker.is_absent:
-            world.session.set_up_calls.record(received or [value])
+            received = [world.session.set_up_calls.settle((received or [value])[0], world.session.device)]
     if not received and world.shard != source:  # else it has just become the source
         world.warn_of_miss(name)
     return (received or [value])[0]
@@ -87,7 +87,9 @@ def _broadcast_objects(objects: list[Any], call: dict[str, Any]) -> None:
         offered = None
         if world.size > 1:
             world.session.worker.warn(f"each process keeps its own value: {str(error).partition(':')[0]}")
-    if (received := _from_source("broadcast", offered, call)) and world.shard != (call["src"] or 0):
+    received = _from_source("broadcast", offered, call)
+    # The source keeps its own objects, unless a resumed job has given it those of its first start.
+    if received and (world.shard != (call["src"] or 0) or safetensors.dumps(received) != safetensors.dumps(offered)):
         objects[:] = received
 
 

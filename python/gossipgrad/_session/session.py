@@ -392,8 +392,11 @@ class Session:
         elif self.at_round_end and self._gathers.came_late:
             self.worker.warn(f"job.{method}() lacks the values of the workers that had passed that call")
         values = values or [value]
-        if not (self.clock.plan or self.worker.is_absent):
-            self.set_up_calls.record(values[:1] if method == "agree" else values)
+        if self.clock.plan or self.worker.is_absent:
+            return values
+        if method == "agree":
+            return [self.set_up_calls.settle(values[0], self.device)]
+        self.set_up_calls.record(values)
         return values
 
     @property

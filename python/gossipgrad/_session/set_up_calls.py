@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Repeats the results of job.gather() and job.agree() before the loop for a process that starts later.
 
-The first workers made these calls together. A joining worker, or a script that starts again, has nobody to ask, so it
-gets their results with its `hello` (docs/formats/script-protocol.md).
+A joining worker has nobody to ask, and resumed workers would agree on another random seed or name. So they get the
+first workers' results with their `hello` (docs/formats/script-protocol.md).
 """
 
 from __future__ import annotations
@@ -23,35 +23,47 @@ def _checksum(values: list[Any]) -> str:
     return f"{_CHECKSUM}{len(values)}:{hashlib.sha256(b''.join(digests)).hexdigest()}"
 
 
+def _values_in(word: str, device: torch.device) -> list[Any]:
+    return list(safetensors.loads(bytearray.fromhex(word), device))
+
+
 class SetUpCalls:
     """Holds one word for each call: its values in hexadecimal, or their number and checksum."""
 
-    def __init__(self, text: str) -> None:
-        self._words = text.split()
-        self._replayed = 0
+    def __init__(self, earlier: str) -> None:
+        """`earlier` is the `text` of an earlier process, or empty."""
+        self._earlier = iter(earlier.split())
+        self._words: list[str] = []
 
     @property
     def text(self) -> str:
         return " ".join(self._words)
 
     def record(self, values: list[Any]) -> None:
-        file = safetensors.dumps(values)
-        fits = len(self.text) // 2 + len(file) <= _MAX_BYTES
-        self._words.append(file.hex() if fits else _checksum(values))
+        """Notes the result of a gather, which a resumed job makes again with its present workers."""
+        next(self._earlier, None)
+        self._append(values)
+
+    def settle(self, value: Any, device: torch.device) -> Any:
+        """Returns the value that the job has agreed on in this call before it resumed, or else `value`."""
+        word = next(self._earlier, _CHECKSUM)
+        if not word.startswith(_CHECKSUM) and type(first := _values_in(word, device)[0]) is type(value):
+            value = first
+        self._append([value])
+        return value
 
     def replay(self, method: str, own: Any, device: torch.device) -> list[Any]:
-        """Returns the result of the next call.
+        """Returns the result of a joining worker's next call.
 
         Raises:
             RuntimeError: It is not known. One of the package's own errors would fail the whole job.
         """
         call = f"gossipgrad: this worker cannot join, since its job.{method}() before the loop"
-        if self._replayed == len(self._words):
+        if (word := next(self._earlier, None)) is None:
             raise RuntimeError(f"{call} has no counterpart among the first workers' calls")
-        word = self._words[self._replayed]
-        self._replayed += 1
+        self._words.append(word)
         if not word.startswith(_CHECKSUM):
-            return list(safetensors.loads(bytearray.fromhex(word), device))
+            return _values_in(word, device)
         values = [own] * int(word.removeprefix(_CHECKSUM).partition(":")[0])
         if _checksum(values) != word:
             raise RuntimeError(
@@ -59,3 +71,8 @@ class SetUpCalls:
                 "Agree on a seed or a path instead, and compute the large value from it"
             )
         return values
+
+    def _append(self, values: list[Any]) -> None:
+        file = safetensors.dumps(values)
+        fits = sum(map(len, self._words)) // 2 + len(file) <= _MAX_BYTES
+        self._words.append(file.hex() if fits else _checksum(values))
