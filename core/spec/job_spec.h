@@ -70,6 +70,7 @@ struct DataSpec {
   int64_t threads = 0;        // that decode a worker's samples; 0 = by the device
   std::string bad_records = "fail";  // fail | skip
   int64_t max_bad_records = 100;     // skip only: a worker that meets more fails the job
+  std::string encoding = {};  // of a table's text, for iconv; "" = UTF-8, or by its byte-order mark
   TransformSpec transform = {};
   // synthetic only
   std::vector<int64_t> shape = {1, 28, 28};  // channels, height, width

@@ -52,6 +52,9 @@ std::vector<Field> DataFields() {
       Text("spec.data.label_separator", GG_REF(data.label_separator),
            "What stands between the labels of one cell of a table. auto: recognised where a sample "
            "may have several labels. none: a cell is one label."),
+      Text("spec.data.encoding", GG_REF(data.encoding),
+           "Encoding of a table's text, by a name that `iconv -l` lists, such as windows-1252. "
+           "Empty = UTF-8, or what a byte-order mark says."),
       FloatOrList("spec.data.target_mean", GG_REF(data.target_mean), From(-kMaxScale, kMaxScale),
                   "Subtracted from each target of a regression. One number, or a list with one per "
                   "target. The test loss and the written model keep the data's units."),

@@ -32,7 +32,7 @@ namespace v1 = gossipgrad::v1;
   X(cache_mib)               \
   X(threads)                 \
   X(bad_records)             \
-  X(max_bad_records) X(task) X(label_separator) L(target_mean) L(target_stddev)
+  X(max_bad_records) X(task) X(label_separator) X(encoding) L(target_mean) L(target_stddev)
 #define GG_TRANSFORM_FIELDS(X, L) \
   X(preset)                       \
   L(resize)                       \

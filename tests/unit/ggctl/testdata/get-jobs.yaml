@@ -31,6 +31,7 @@ items:
         stddev: 1.0
         task: auto
         label_separator: auto
+        encoding: ""
         target_mean: 0.0
         target_stddev: 1.0
         exchange: ring
