@@ -71,6 +71,9 @@ struct DataSpec {
   std::string bad_records = "fail";  // fail | skip
   int64_t max_bad_records = 100;     // skip only: a worker that meets more fails the job
   std::string encoding = {};  // of a table's text, for iconv; "" = UTF-8, or by its byte-order mark
+  std::vector<std::string> answer_columns = {};   // of a table; a #COLUMN in `path` wins
+  std::vector<std::string> ignored_columns = {};  // of a table of numbers: they are no inputs
+  std::string split_column = {};                  // of a table of images: its flags or numbers
   TransformSpec transform = {};
   // synthetic only
   std::vector<int64_t> shape = {1, 28, 28};  // channels, height, width

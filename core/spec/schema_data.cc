@@ -55,6 +55,15 @@ std::vector<Field> DataFields() {
       Text("spec.data.encoding", GG_REF(data.encoding),
            "Encoding of a table's text, by a name that `iconv -l` lists, such as windows-1252. "
            "Empty = UTF-8, or what a byte-order mark says."),
+      Words("spec.data.answer_columns", GG_REF(data.answer_columns),
+            "The columns of a table that hold the answer, such as `[price]`. A `#COLUMN` in `path` "
+            "wins. `ggctl init` fills this in."),
+      Words("spec.data.ignored_columns", GG_REF(data.ignored_columns),
+            "The columns of a csv or parquet table that are no inputs, such as `[id]`. All other "
+            "columns of numbers are inputs."),
+      Text("spec.data.split_column", GG_REF(data.split_column),
+           "The column of a table of images that gives the split by 0, 1 and 2, or by true and "
+           "false. A column with names of splits needs no mention."),
       FloatOrList("spec.data.target_mean", GG_REF(data.target_mean), From(-kMaxScale, kMaxScale),
                   "Subtracted from each target of a regression. One number, or a list with one per "
                   "target. The test loss and the written model keep the data's units."),

@@ -32,6 +32,9 @@ namespace v1 = gossipgrad::v1;
   X(cache_mib)               \
   X(threads)                 \
   X(bad_records)             \
+  L(answer_columns)          \
+  L(ignored_columns)         \
+  X(split_column)            \
   X(max_bad_records) X(task) X(label_separator) X(encoding) L(target_mean) L(target_stddev)
 #define GG_TRANSFORM_FIELDS(X, L) \
   X(preset)                       \

@@ -32,6 +32,9 @@ items:
         task: auto
         label_separator: auto
         encoding: ""
+        answer_columns: []
+        ignored_columns: []
+        split_column: ""
         target_mean: 0.0
         target_stddev: 1.0
         exchange: ring
