@@ -26,6 +26,7 @@ dependencies:
   - cli11
   - nlohmann_json
   - xxhash
+  - libutf8proc
   - zlib
   - libjpeg-turbo
   - libpng
