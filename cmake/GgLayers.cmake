@@ -56,7 +56,7 @@ gg_layer(worker/data/formats/webdataset core platform core/spec worker/data work
 gg_layer(worker/data/formats/npy        core core/spec worker/data worker/data/formats worker/samples)
 gg_layer(worker/data/formats/table      core core/spec worker/data worker/data/formats worker/samples)
 gg_layer(worker/data/formats/csv        core core/spec worker/data worker/data/formats worker/data/formats/table worker/samples)
-gg_layer(worker/data/formats/parquet    core core/spec worker/data worker/data/formats worker/data/formats/csv worker/samples)
+gg_layer(worker/data/formats/parquet    core platform core/spec worker/data worker/data/formats worker/data/formats/csv worker/samples)
 gg_layer(worker/data/formats/registry   core core/spec worker/data worker/data/image worker/data/formats worker/data/formats/webdataset worker/data/formats/npy worker/data/formats/table worker/data/formats/csv worker/data/formats/parquet worker/samples)
 gg_layer(worker/transport    core core/metrics)
 gg_layer(worker/transport/grpc   core core/metrics platform worker/transport proto security security/grpc)

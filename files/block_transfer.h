@@ -17,8 +17,8 @@
 #include "files/artifact.h"
 #include "files/channel.h"
 #include "files/file_list.h"
-#include "files/parallel.h"
 #include "files/storage/object_storage.h"
+#include "platform/parallel.h"
 
 namespace gg {
 

@@ -12,8 +12,8 @@
 #include "core/status.h"
 #include "files/block_store.h"
 #include "files/download.h"
-#include "files/parallel.h"
 #include "files/tree_builder.h"
+#include "platform/parallel.h"
 #include "security/mac.h"
 
 namespace gg {

@@ -3,16 +3,15 @@
 
 #include <fcntl.h>
 #include <poll.h>
-#include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <csignal>
-#include <vector>
 
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "core/descriptor.h"
+#include "platform/spawn.h"
 
 namespace gg {
 namespace {
@@ -22,18 +21,10 @@ constexpr int kGitTimeoutMs = 60'000;
 // Returns its pid, or 0.
 pid_t StartGit(const std::string& directory, int output) {
   // A repository's own configuration must not start a program.
-  std::vector<std::string> words = {"git",      "-C", directory,  "-c",       "core.fsmonitor=",
-                                    "ls-files", "-z", "--cached", "--others", "--exclude-standard"};
-  std::vector<char*> arguments(words.size() + 1);
-  for (size_t i = 0; i < words.size(); ++i) arguments[i] = words[i].data();
-  posix_spawn_file_actions_t actions;
-  posix_spawn_file_actions_init(&actions);
-  posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
-  posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
-  pid_t pid = 0;
-  const int error = posix_spawnp(&pid, "git", &actions, nullptr, arguments.data(), environ);
-  posix_spawn_file_actions_destroy(&actions);
-  return error == 0 ? pid : 0;
+  return platform::Spawn({.words = {"git", "-C", directory, "-c", "core.fsmonitor=", "ls-files",
+                                    "-z", "--cached", "--others", "--exclude-standard"},
+                          .descriptors = {platform::kDevNull, output, platform::kDevNull}})
+      .value_or(0);
 }
 
 }  // namespace

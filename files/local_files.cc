@@ -11,8 +11,8 @@
 #include <set>
 
 #include "core/status.h"
-#include "files/parallel.h"
 #include "platform/file.h"
+#include "platform/parallel.h"
 
 namespace gg {
 namespace {
@@ -105,7 +105,8 @@ absl::Status LocalFiles::HashBlocks(const HashOptions& options) {
   const std::set<std::string> stored_hashes = HashesIn(options.stored);
   std::vector<FileBlock> blocks(unread.size());
   std::atomic<int64_t> copied = 0;
-  const auto read = [&](size_t index, std::string& data) {
+  const auto read = [&](size_t index, MayContinue /*unused*/) {
+    thread_local std::string data;
     Place& place = unread[index];
     const uint64_t bytes =
         std::min(kFileBlockBytes, list_.entries(place.entry).bytes() - place.offset);
@@ -116,7 +117,7 @@ absl::Status LocalFiles::HashBlocks(const HashOptions& options) {
     place.copy_offset = copied.fetch_add(std::ssize(data));
     return platform::WriteFully(copy_.get(), data, options.copy_to, place.copy_offset);
   };
-  GG_RETURN_IF_ERROR(ForEachOnDisk(unread.size(), read, options.may_continue));
+  GG_RETURN_IF_ERROR(ForEachInParallel(unread.size(), kDiskThreads, options.may_continue, read));
 
   for (size_t index = 0; index < unread.size(); ++index) {
     const FileBlock& block = blocks[index];

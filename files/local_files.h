@@ -18,6 +18,8 @@
 
 namespace gg {
 
+inline constexpr size_t kDiskThreads = 4;  // enough to keep a disk busy
+
 struct HashedFile {
   FileStamp stamp;
   int64_t changed_nanos = 0;  // `cp -p` changes a file and keeps its stamp.

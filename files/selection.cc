@@ -21,7 +21,7 @@
 #include "files/cluster_secrets.h"
 #include "files/git_files.h"
 #include "platform/cache_folder.h"
-#include "platform/read_file.h"
+#include "platform/file.h"
 
 namespace gg {
 namespace {
@@ -106,7 +106,7 @@ class FileSelector {
 
   absl::Status ReadRules(const fs::path& file) {
     if (!Exists(file)) return absl::OkStatus();
-    const absl::StatusOr<std::string> text = ReadSmallFile(file, 1 << 20);
+    const absl::StatusOr<std::string> text = platform::ReadFile(file, 1 << 20);
     if (!text.ok()) return absl::InvalidArgumentError(text.status().message());
     if (absl::StrContains(*text, '\0'))
       return absl::InvalidArgumentError(file.string() + " is not UTF-8: save it as that");

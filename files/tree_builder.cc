@@ -12,8 +12,8 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
 #include "core/status.h"
-#include "files/parallel.h"
 #include "platform/file.h"
+#include "platform/parallel.h"
 
 namespace gg {
 namespace {
@@ -132,11 +132,12 @@ absl::Status TreeBuilder::FillLocally(Gap& gap, const std::vector<Donor>& donors
 absl::StatusOr<std::vector<std::pair<size_t, FileBlock>>> TreeBuilder::Begin(
     const std::vector<Donor>& donors, const HashOptions& options) {
   GG_ASSIGN_OR_RETURN(std::vector<Gap> gaps, CreateFiles(donors));
-  const auto fill = [&](size_t index, std::string& data) {
+  const auto fill = [&](size_t index, MayContinue /*unused*/) {
+    thread_local std::string data;
     options.on_block();
     return FillLocally(gaps[index], donors, data);
   };
-  GG_RETURN_IF_ERROR(ForEachOnDisk(gaps.size(), fill, options.may_continue));
+  GG_RETURN_IF_ERROR(ForEachInParallel(gaps.size(), kDiskThreads, options.may_continue, fill));
   std::vector<std::pair<size_t, FileBlock>> missing;
   uint64_t missing_bytes = 0;
   for (const Gap& gap : gaps) {

@@ -6,10 +6,12 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cmath>
 #include <cstring>
 #include <numeric>
 
 #include "absl/strings/str_cat.h"
+#include "platform/cpu_quota.h"
 
 namespace gg {
 namespace {
@@ -20,11 +22,11 @@ constexpr size_t kMostSets = 64;
 
 }  // namespace
 
-std::vector<int> Affinity() {
+std::vector<int> Affinity(pid_t thread) {
   for (size_t sets = 1; sets <= kMostSets; sets *= 2) {
     std::vector<cpu_set_t> mask(sets);
     const size_t bytes = sets * sizeof(cpu_set_t);
-    if (sched_getaffinity(0, bytes, mask.data()) != 0) {
+    if (sched_getaffinity(thread, bytes, mask.data()) != 0) {
       if (errno == EINVAL) continue;
       break;
     }
@@ -37,6 +39,12 @@ std::vector<int> Affinity() {
   std::vector<int> cpus(static_cast<size_t>(std::max(1L, sysconf(_SC_NPROCESSORS_ONLN))));
   std::iota(cpus.begin(), cpus.end(), 0);
   return cpus;
+}
+
+int UsableCpus(pid_t thread) {
+  static const auto quota = static_cast<int>(std::ceil(CgroupCpuLimit()));
+  const auto cpus = static_cast<int>(Affinity(thread).size());
+  return quota > 0 ? std::min(quota, cpus) : cpus;
 }
 
 absl::Status SetAffinity(absl::Span<const int> cpus) {

@@ -13,8 +13,8 @@
 #include <system_error>
 #include <utility>
 
-#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
+#include "core/descriptor.h"
 #include "core/fail_points.h"
 #include "core/status.h"
 
@@ -33,37 +33,46 @@ absl::Status Failed(absl::string_view path, absl::string_view what, int error) {
   return error == ENOENT ? absl::NotFoundError(text) : absl::UnknownError(text);
 }
 
-// Of an open file.
-absl::StatusOr<std::string> ReadOpen(int file, const std::string& path, int64_t offset,
-                                     int64_t length, int64_t most_bytes) {
+struct ReadableFile {
+  Descriptor descriptor;
+  int64_t size;
+};
+
+absl::StatusOr<ReadableFile> OpenRegularFile(const std::string& path) {
+  // A pipe without a writer must not hold the caller up.
+  Descriptor file(open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+  if (const int error = errno; file.get() < 0) {
+    const absl::Status failed = Failed(path, "cannot be opened", error);
+    if (error == EACCES) return absl::PermissionDeniedError(failed.message());
+    return error == ENOTDIR ? absl::NotFoundError(failed.message()) : failed;
+  }
   struct stat about {};
-  if (fstat(file, &about) != 0) return Failed(path, "cannot be examined", errno);
+  if (fstat(file.get(), &about) != 0) return Failed(path, "cannot be examined", errno);
   if (!S_ISREG(about.st_mode)) {
     return absl::InvalidArgumentError(absl::StrCat(path, ": is not a regular file"));
   }
-  const int64_t size = about.st_size;
-  if (offset < 0 || length < -1 || offset > size || (length >= 0 && length > size - offset)) {
-    return absl::DataLossError(absl::StrCat(path, ": has ", size, " bytes, ", length, " from byte ",
-                                            offset, " are asked for"));
-  }
-  if (length < 0) length = size - offset;
-  if (length > most_bytes) {
-    return absl::InvalidArgumentError(
-        absl::StrCat(path, ": ", length, " bytes, at most ", most_bytes, " are read"));
-  }
-  std::string content(static_cast<size_t>(length), '\0');
-  size_t done = 0;
-  while (done < content.size()) {
-    const ssize_t got = pread(file, content.data() + done, content.size() - done,
-                              static_cast<off_t>(offset + static_cast<int64_t>(done)));
-    if (got < 0 && errno == EINTR) continue;
+  return ReadableFile{std::move(file), about.st_size};
+}
+
+absl::Status CheckReadLength(const std::string& path, int64_t length, int64_t most_bytes) {
+  if (length <= most_bytes) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat(path, ": ", length, " bytes, at most ", most_bytes, " are read"));
+}
+
+// Appends the file's bytes from `offset` on to `content`: `length` of them, or fewer at its end.
+absl::Status AppendFileBytes(const ReadableFile& file, const std::string& path, int64_t offset,
+                             int64_t length, std::string& content) {
+  const size_t begin = content.size();
+  content.resize(begin + length);
+  int64_t done = 0;
+  for (ssize_t got = 1; got > 0 && done < length; done += got) {
+    got = TEMP_FAILURE_RETRY(
+        pread(file.descriptor.get(), &content[begin + done], length - done, offset + done));
     if (got < 0) return Failed(path, "cannot be read", errno);
-    if (got == 0) {
-      return absl::DataLossError(absl::StrCat(path, ": became shorter while it was read"));
-    }
-    done += static_cast<size_t>(got);
   }
-  return content;
+  content.resize(begin + done);
+  return absl::OkStatus();
 }
 
 bool IsInside(const std::filesystem::path& folder, const std::filesystem::path& path) {
@@ -102,11 +111,18 @@ absl::StatusOr<Beside> OpenBeside(const std::string& path, unsigned int mode) {
 
 absl::StatusOr<std::string> ReadRange(const std::string& path, int64_t offset, int64_t length,
                                       int64_t most_bytes) {
-  // A pipe without a writer must not hold the caller up.
-  const int file = open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-  if (file < 0) return Failed(path, "cannot be opened", errno);
-  const absl::Cleanup close_file = [file] { close(file); };
-  return ReadOpen(file, path, offset, length, most_bytes);
+  GG_ASSIGN_OR_RETURN(const ReadableFile file, OpenRegularFile(path));
+  const int64_t size = file.size;
+  if (offset < 0 || length < -1 || offset > size || (length >= 0 && length > size - offset)) {
+    return absl::DataLossError(absl::StrCat(path, ": has ", size, " bytes, ", length, " from byte ",
+                                            offset, " are asked for"));
+  }
+  if (length < 0) length = size - offset;
+  GG_RETURN_IF_ERROR(CheckReadLength(path, length, most_bytes));
+  std::string content;
+  GG_RETURN_IF_ERROR(AppendFileBytes(file, path, offset, length, content));
+  if (std::ssize(content) == length) return content;
+  return absl::DataLossError(absl::StrCat(path, ": became shorter while it was read"));
 }
 
 absl::StatusOr<int64_t> FileBytes(const std::string& path) {
@@ -116,7 +132,17 @@ absl::StatusOr<int64_t> FileBytes(const std::string& path) {
 }
 
 absl::StatusOr<std::string> ReadFile(const std::string& path, int64_t most_bytes) {
-  return ReadRange(path, 0, -1, most_bytes);
+  constexpr int64_t kPageBytes = 4096;
+  GG_ASSIGN_OR_RETURN(const ReadableFile file, OpenRegularFile(path));
+  GG_RETURN_IF_ERROR(CheckReadLength(path, file.size, most_bytes));
+  std::string content;
+  // Asking for more than the stated size finds the end of an ordinary file in one round.
+  for (int64_t wanted = file.size + kPageBytes;; wanted *= 2) {
+    const int64_t offset = std::ssize(content);
+    GG_RETURN_IF_ERROR(AppendFileBytes(file, path, offset, wanted - offset, content));
+    GG_RETURN_IF_ERROR(CheckReadLength(path, std::ssize(content), most_bytes));
+    if (std::ssize(content) < wanted) return content;
+  }
 }
 
 absl::StatusOr<std::string> ReadRangeInFolder(const std::string& folder, const std::string& path,

@@ -2,8 +2,9 @@
 //
 // Files on disk: read whole or in part, written so that there is the old content or the new, never half of it.
 // Thread-safety: pure functions; two writers of one path leave the content of one of them.
-// Errors: name the path. kNotFound: not there. kInvalidArgument: no regular file, or larger than asked for. kDataLoss: shorter than
-// it was or than a range needs. kResourceExhausted: the disk, or what of it one may use, is full. kUnknown: the system's message.
+// Errors: name the path. kNotFound: not there. kPermissionDenied: reading it is not allowed. kInvalidArgument: no regular file, or
+// larger than asked for. kDataLoss: shorter than a range needs.
+// kResourceExhausted: the disk, or what of it one may use, is full. kUnknown: the system's message.
 // They are never kUnavailable, which callers take for a lost partner or coordinator.
 #ifndef GOSSIPGRAD_PLATFORM_FILE_H_
 #define GOSSIPGRAD_PLATFORM_FILE_H_
@@ -19,6 +20,7 @@
 
 namespace gg::platform {
 
+// Reads to the end, so it also serves /proc and /sys, whose files do not state their true size.
 absl::StatusOr<std::string> ReadFile(const std::string& path, int64_t most_bytes);
 
 // Bytes `offset` to `offset` + `length`; a length of -1: to the end.

@@ -11,7 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "platform/cpu_list.h"
-#include "platform/read_file.h"
+#include "platform/file.h"
 
 namespace gg {
 namespace {
@@ -25,7 +25,7 @@ constexpr double kClearlyFaster = 1.5;
 
 // "" when it cannot be read.
 std::string ReadSysfs(const std::string& path) {
-  return ReadSmallFile(path, kMostSysfsBytes).value_or("");
+  return platform::ReadFile(path, kMostSysfsBytes).value_or("");
 }
 
 std::vector<int> ReadList(const std::string& path) {

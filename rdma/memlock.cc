@@ -12,7 +12,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "platform/read_file.h"
+#include "platform/file.h"
 
 namespace gg::rdma {
 namespace {
@@ -54,7 +54,7 @@ void TakeUpIpcLock() {
 std::string ReadProc(const char* path) {
   constexpr size_t kMostBytes = 1 << 16;
   // An unreadable /proc leaves nothing pinned and no capability: the check is then strict.
-  return ReadSmallFile(path, kMostBytes).value_or("");
+  return platform::ReadFile(path, kMostBytes).value_or("");
 }
 
 }  // namespace

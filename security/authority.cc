@@ -19,7 +19,6 @@
 #include "core/status.h"
 #include "platform/file.h"
 #include "platform/network.h"
-#include "platform/read_file.h"
 #include "security/openssl.h"
 #include "security/tls_files.h"
 
@@ -140,7 +139,7 @@ absl::Status CheckWish(const CertificateWish& wish) {
 
 // A renewal has the role of before: a daemon with another one would end at its next start, and nobody knows who still uses it.
 absl::Status CheckReplaced(const TlsFiles& files, const CertificateWish& wish) {
-  const absl::StatusOr<std::string> text = ReadSmallFile(files.certificate, kMostFileBytes);
+  const absl::StatusOr<std::string> text = platform::ReadFile(files.certificate, kMostFileBytes);
   const absl::StatusOr<Certificate> before = ParseCertificate(text.value_or(""));
   if (!before.ok() || before->Has(wish.role)) return absl::OkStatus();
   return absl::AlreadyExistsError(
@@ -157,8 +156,8 @@ absl::Status NotSigned() {
 absl::StatusOr<Pair> ReadAuthority(const std::string& folder, std::string* pem) {
   const std::string certificate = absl::StrCat(folder, "/ca.crt"),
                     key = absl::StrCat(folder, "/ca.key");
-  absl::StatusOr<std::string> text = ReadSmallFile(certificate, kMostFileBytes);
-  absl::StatusOr<std::string> key_text = ReadSmallFile(key, kMostFileBytes);
+  absl::StatusOr<std::string> text = platform::ReadFile(certificate, kMostFileBytes);
+  absl::StatusOr<std::string> key_text = platform::ReadFile(key, kMostFileBytes);
   for (const absl::Status& status : {text.status(), key_text.status()}) {
     if (status.ok()) continue;
     return absl::Status(status.code(), absl::StrCat(status.message(), "; `ggctl certs init ",

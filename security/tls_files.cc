@@ -11,7 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "core/status.h"
-#include "platform/read_file.h"
+#include "platform/file.h"
 #include "security/mac.h"
 #include "security/openssl.h"
 
@@ -21,7 +21,7 @@ namespace {
 constexpr size_t kMostBytes = 1 << 20;  // a bundle of many authorities
 
 absl::StatusOr<std::string> Read(const std::string& path) {
-  absl::StatusOr<std::string> text = ReadSmallFile(path, kMostBytes);
+  absl::StatusOr<std::string> text = platform::ReadFile(path, kMostBytes);
   if (text.ok()) return text;
   return absl::Status(text.status().code(),
                       absl::StrCat(text.status().message(),

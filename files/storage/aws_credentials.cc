@@ -12,7 +12,7 @@
 #include "files/storage/object_storage.h"
 #include "files/storage/s3_connection.h"
 #include "files/storage/s3_xml.h"
-#include "platform/read_file.h"
+#include "platform/file.h"
 
 namespace gg::s3 {
 namespace {
@@ -21,7 +21,7 @@ constexpr absl::Duration kRereadInterval = absl::Seconds(1);
 constexpr absl::Duration kMinRenewalInterval = absl::Seconds(30);
 
 absl::StatusOr<std::string> ReadToken(const std::string& path) {
-  const absl::StatusOr<std::string> text = ReadSmallFile(path, 64 << 10);
+  const absl::StatusOr<std::string> text = platform::ReadFile(path, 64 << 10);
   if (!text.ok()) return absl::FailedPreconditionError(text.status().message());
   return std::string(absl::StripAsciiWhitespace(*text));
 }

@@ -9,7 +9,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "core/status.h"
-#include "platform/read_file.h"
+#include "platform/file.h"
 
 namespace gg::s3 {
 namespace {
@@ -67,7 +67,7 @@ absl::Status ReadSections(const char* variable, const char* usual_path, Sections
   const std::string named = Variable({variable});
   std::string path = named.empty() ? usual_path : named;
   if (path.starts_with("~/")) path.replace(0, 1, Variable({"HOME"}));
-  const absl::StatusOr<std::string> text = ReadSmallFile(path, kMaxProfileBytes);
+  const absl::StatusOr<std::string> text = platform::ReadFile(path, kMaxProfileBytes);
   if (text.ok()) return Annotate(ParseSections(*text, sections), path);
   // A service may not be allowed to look into its home directory.
   if (named.empty() || absl::IsNotFound(text.status())) return absl::OkStatus();

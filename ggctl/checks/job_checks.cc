@@ -17,8 +17,8 @@
 #include "ggctl/checks/script_checks.h"
 #include "ggctl/client/worker_places.h"
 #include "platform/cpu_features.h"
+#include "platform/file.h"
 #include "platform/gpu/nvidia.h"
-#include "platform/read_file.h"
 
 namespace gg {
 namespace {
@@ -63,7 +63,7 @@ void CheckSize(const JobSpec& spec, const JobPlace& place, const ScheduleGraph& 
 
 void CheckGraph(const JobSpec& spec, const JobPlace& place, Findings& found) {
   const std::string& path = spec.exchange.graph_file;
-  const absl::StatusOr<std::string> text = ReadSmallFile(path, kLongestScheduleGraph);
+  const absl::StatusOr<std::string> text = platform::ReadFile(path, kLongestScheduleGraph);
   if (!text.ok()) {
     FieldError problem = {kGraphFile, std::string(text.status().message()), ""};
     if (place.here || !absl::IsNotFound(text.status())) {

@@ -24,7 +24,6 @@
 #include "platform/file.h"
 #include "platform/file_lock.h"
 #include "platform/host.h"
-#include "platform/read_file.h"
 
 namespace gg {
 namespace {
@@ -205,9 +204,9 @@ nlohmann::ordered_json ContextsToJson(const Contexts& contexts) {
 
 absl::StatusOr<Contexts> ReadContexts(const std::string& path) {
   if (path.empty()) return Contexts();
-  const absl::StatusOr<std::string> text = ReadSmallFile(path, kMostConfigBytes);
+  const absl::StatusOr<std::string> text = platform::ReadFile(path, kMostConfigBytes);
   if (absl::IsNotFound(text.status())) return Contexts();
-  if (!text.ok()) return OfThisMachine(text.status());
+  if (!text.ok()) return text.status();
   absl::StatusOr<Contexts> contexts = ParseContexts(*text, fs::path(path).parent_path().string());
   if (!contexts.ok()) return Annotate(contexts.status(), path);
   return contexts;

@@ -13,7 +13,7 @@
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
 #include "core/status.h"
-#include "platform/read_file.h"
+#include "platform/file.h"
 
 namespace gg {
 namespace {
@@ -59,7 +59,7 @@ std::optional<ChildExit> Kubectl::Ended() {
 }
 
 std::string Kubectl::Said() const {
-  return ReadSmallFile(log(), kMostSaid).value_or("");
+  return platform::ReadFile(log(), kMostSaid).value_or("");
 }
 
 absl::StatusOr<std::string> Kubectl::Run(const std::vector<std::string>& arguments,

@@ -19,7 +19,9 @@
 #include "core/spec/data_paths.h"
 #include "core/status.h"
 #include "ggctl/data/output_directory.h"
-#include "platform/read_file.h"
+#include "platform/affinity.h"
+#include "platform/file.h"
+#include "platform/parallel.h"
 #include "worker/data/formats/webdataset/tar.h"
 #include "worker/data/formats/webdataset/webdataset.h"
 #include "worker/data/image/image.h"
@@ -93,7 +95,7 @@ absl::StatusOr<ConvertResult> ResumeConversion(const OpenedData& data, const std
         absl::StrCat(directory, " holds ", content, "; ", remedy, "name an empty directory"));
   };
   const absl::StatusOr<std::string> journal =
-      ReadSmallFile(absl::StrCat(directory, "/", kJournalName), kMaxJournalBytes);
+      platform::ReadFile(absl::StrCat(directory, "/", kJournalName), kMaxJournalBytes);
   if (!journal.ok() && !absl::IsNotFound(journal.status())) return journal.status();
   std::error_code error;
   for (std::filesystem::directory_iterator at(directory, error), end; !error && at != end;
@@ -167,7 +169,7 @@ std::vector<absl::StatusOr<std::string>> EncodeWindow(const Dataset& data,
   std::vector<absl::StatusOr<std::string>> window(
       std::min(kMaxWindowSamples, order.size() - first));
   std::atomic<size_t> next = 0, bytes = 0;
-  RunOnRecordThreads(threads, [&](int) {
+  RunOnThreads(threads, [&](size_t /*thread*/) {
     std::vector<uint8_t> record;
     Image image;
     while (bytes < kMaxWindowBytes) {
@@ -269,7 +271,7 @@ class ShardConversion {
   const OpenedData& data_;
   const ConvertOptions& options_;
   ConvertDirectory& out_;
-  const int threads_ = RecordThreads();
+  const int threads_ = UsableCpus();
   std::string tar_end_;
   ConvertResult state_;
   int64_t shard_samples_ = 0, shard_bytes_ = 0;  // of the shard being written

@@ -10,7 +10,6 @@
 #include <string>
 #include <vector>
 
-#include "absl/functional/function_ref.h"
 #include "absl/strings/string_view.h"
 #include "worker/data/dataset.h"
 #include "worker/samples/sample_set.h"
@@ -32,12 +31,6 @@ std::vector<SampleId> ShuffledRecords(const Dataset& data, uint64_t seed, absl::
 
 // By label: numbers as text where the data has no names; empty for float targets.
 std::vector<std::string> ClassNamesOrNumbers(const Dataset& data);
-
-// The CPUs that this process may use.
-int RecordThreads();
-
-// Runs work(0) .. work(threads - 1) at once, work(0) on the caller's thread.
-void RunOnRecordThreads(int threads, absl::FunctionRef<void(int)> work);
 
 }  // namespace gg
 

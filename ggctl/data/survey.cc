@@ -14,6 +14,8 @@
 #include "core/clock.h"
 #include "core/spec/transforms.h"
 #include "core/status.h"
+#include "platform/affinity.h"
+#include "platform/parallel.h"
 #include "worker/data/image/image.h"
 #include "worker/data/sample_decoder.h"
 
@@ -103,16 +105,16 @@ SurveyTally TallySplit(const Dataset& data, const SampleDecoder& decoder,
   all.squares = all.sums;
   all.target_sums.resize(static_cast<size_t>(data.targets));
   all.target_squares = all.target_sums;
-  const size_t threads = std::clamp<size_t>(ids.size(), 1, static_cast<size_t>(RecordThreads()));
+  const size_t threads = std::clamp<size_t>(ids.size(), 1, UsableCpus());
   std::vector<SurveyTally> tallies(threads, all);
   std::atomic<int64_t> done = done_before;
   std::atomic<bool> failed = false;
-  RunOnRecordThreads(static_cast<int>(threads), [&](int thread) {
-    SurveyTally& tally = tallies[static_cast<size_t>(thread)];
+  RunOnThreads(threads, [&](size_t thread) {
+    SurveyTally& tally = tallies[thread];
     const std::unique_ptr<SampleDecoder::Scratch> scratch = decoder.MakeScratch();
     std::vector<uint8_t> record;
     std::vector<float> x(decoder.shape().bytes()), targets(static_cast<size_t>(data.targets));
-    for (auto i = static_cast<size_t>(thread); i < ids.size() && !failed; i += threads) {
+    for (auto i = thread; i < ids.size() && !failed; i += threads) {
       absl::Status status = data.Read(ids[i], record);
       if (status.ok()) {
         status = decoder.Decode(record, ids[i], /*epoch=*/0, *scratch, absl::MakeSpan(x),

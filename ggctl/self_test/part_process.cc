@@ -9,7 +9,7 @@
 #include "core/clock.h"
 #include "ggctl/cluster/child_process.h"
 #include "ggctl/cluster/local_cluster.h"
-#include "platform/read_file.h"
+#include "platform/file.h"
 
 namespace gg {
 namespace {
@@ -20,7 +20,7 @@ constexpr size_t kMaxPartLogBytes = 64 << 20, kPartLogLines = 40;
 // standard error, and what libraries print at exit.
 nlohmann::ordered_json LastDocument(const std::string& log_path) {
   const std::string log =
-      absl::StrCat("\n", ReadSmallFile(log_path, kMaxPartLogBytes).value_or(""));
+      absl::StrCat("\n", platform::ReadFile(log_path, kMaxPartLogBytes).value_or(""));
   const size_t begin = log.rfind("\n{\n"), end = log.find("\n}", begin);
   if (end == std::string::npos) return nullptr;
   auto document = nlohmann::ordered_json::parse(log.substr(begin, end + 2 - begin), nullptr,

@@ -17,7 +17,7 @@ gg_library(model/onnx
        write_window.cc writer.cc message.cc metadata.cc surround.cc
   DEPS core platform model model/ops
   ABSL status statusor strings str_format span node_hash_map flat_hash_map flat_hash_set
-  PRIVATE_EXT json xxhash)
+  PRIVATE_EXT json)
 target_link_libraries(gg_model_onnx PRIVATE gg_model_onnx_messages)
 # This folder alone sees protobuf's headers (cmake/GgTargets.cmake).
 if(GG_SANITIZE STREQUAL "thread")

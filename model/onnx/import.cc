@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The reader's driver: initializers, input, nodes in their order, outputs.
-#include <xxhash.h>
-
 #include <algorithm>
 #include <filesystem>
 #include <memory>
@@ -11,6 +9,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "core/hasher.h"
 #include "core/memory_limit.h"
 #include "core/status.h"
 #include "model/loss.h"
@@ -75,37 +74,16 @@ bool CountsSamples(absl::string_view op, const std::vector<const FileValue*>& in
   });
 }
 
-// OnnxModel::checksum.
-class FileChecksum {
- public:
-  explicit FileChecksum(absl::string_view file) : state_(XXH3_createState(), &XXH3_freeState) {
-    XXH3_64bits_reset(state_.get());
-    XXH3_64bits_update(state_.get(), file.data(), file.size());
-  }
-  void Add(const Tensor& tensor) {
-    if (tensor.is_float()) Add(*tensor.floats);
-    if (tensor.integers != nullptr) Add(*tensor.integers);
-  }
-  uint64_t value() const { return XXH3_64bits_digest(state_.get()); }
-
- private:
-  template <typename T>
-  void Add(const std::vector<T>& values) {
-    XXH3_64bits_update(state_.get(), values.data(), values.size() * sizeof(T));
-  }
-
-  std::unique_ptr<XXH3_state_t, decltype(&XXH3_freeState)> state_;
-};
-
 class Import {
  public:
   Import(Decoded decoded, std::optional<Record> record, const OnnxOptions& options,
-         FileChecksum checksum, Reading reading)
+         absl::string_view file, Reading reading)
       : decoded_(std::move(decoded)),
         source_(SourceOf(decoded_.model, std::move(record))),
         options_(options),
-        checksum_(std::move(checksum)),
-        reading_(reading) {}
+        reading_(reading) {
+    checksum_.AddValues(file);
+  }
 
   absl::StatusOr<OnnxModel> Run() {
     GG_RETURN_IF_ERROR(FindInput());
@@ -157,7 +135,8 @@ class Import {
   // With its values, also where they are in another file: then they count for the checksum.
   absl::StatusOr<Tensor> ReadValues(const pb::Tensor& stored) {
     GG_ASSIGN_OR_RETURN(Tensor tensor, DecodeTensor(stored, options_.folder));
-    if (IsExternal(stored)) checksum_.Add(tensor);
+    if (IsExternal(stored) && tensor.is_float()) checksum_.AddValues(*tensor.floats);
+    if (IsExternal(stored) && tensor.integers != nullptr) checksum_.AddValues(*tensor.integers);
     return tensor;
   }
 
@@ -497,7 +476,7 @@ class Import {
   std::optional<Assembly> assembly_;
   std::vector<Head> heads_;
   std::string activation_;  // as in Ending
-  FileChecksum checksum_;
+  Hasher checksum_;
   const Reading reading_;
   absl::flat_hash_map<std::string, FoldedFrom> folded_;
 };
@@ -507,7 +486,7 @@ absl::StatusOr<OnnxModel> ReadAs(Reading reading, absl::string_view bytes,
   GG_ASSIGN_OR_RETURN(Decoded decoded, Decode(bytes));
   GG_ASSIGN_OR_RETURN(std::optional<Record> record, ReadRecord(decoded.model));
   GG_ASSIGN_OR_RETURN(Interface interface, RemoveScaling(decoded.model));
-  Import import(std::move(decoded), std::move(record), options, FileChecksum(bytes), reading);
+  Import import(std::move(decoded), std::move(record), options, bytes, reading);
   GG_ASSIGN_OR_RETURN(OnnxModel model, import.Run());
   model.interface = std::move(interface);
   return model;

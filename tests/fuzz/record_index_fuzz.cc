@@ -5,8 +5,8 @@
 #include <cstdlib>
 #include <vector>
 
+#include "core/hasher.h"
 #include "tests/fuzz/fuzz_target.h"
-#include "worker/data/formats/hasher.h"
 #include "worker/data/formats/record_index.h"
 
 namespace gg {

@@ -1,12 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/checkpoint/store.h"
 
-#include <xxhash.h>
-
 #include <algorithm>
 #include <filesystem>
 #include <limits>
-#include <memory>
 #include <optional>
 #include <system_error>
 #include <utility>
@@ -16,6 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
+#include "core/hasher.h"
 #include "core/status.h"
 #include "platform/file.h"
 
@@ -36,29 +34,17 @@ std::string PathOf(const std::string& folder, absl::string_view name) {
   return (fs::path(folder) / std::string(name)).string();
 }
 
-class Checksum {
- public:
-  Checksum() : state_(XXH3_createState(), &XXH3_freeState) { XXH3_64bits_reset(state_.get()); }
-  void Add(absl::string_view bytes) {
-    XXH3_64bits_update(state_.get(), bytes.data(), bytes.size());
-  }
-  uint64_t value() const { return XXH3_64bits_digest(state_.get()); }
-
- private:
-  std::unique_ptr<XXH3_state_t, decltype(&XXH3_freeState)> state_;
-};
-
 absl::Status WriteChecksummed(const std::string& folder, absl::string_view suffix,
                               absl::FunctionRef<absl::Status(platform::AppendToFile)> fill,
                               CheckpointManifest& manifest) {
   CheckpointFile file{.name = FileOf(manifest.replica, suffix)};
-  Checksum checksum;
+  Hasher checksum;
   // Only now: another worker that has failed to write its part removes the folder while it is empty.
   GG_RETURN_IF_ERROR(platform::MakeFolder(folder));
   GG_RETURN_IF_ERROR(
       platform::FillFile(PathOf(folder, file.name), 0666, [&](platform::AppendToFile append) {
         return fill([&](absl::string_view part) {
-          checksum.Add(part);
+          checksum.AddValues(part);
           file.bytes += part.size();
           return append(part);
         });
@@ -75,11 +61,11 @@ absl::Status CheckFile(const std::string& folder, const CheckpointFile& file) {
     return absl::DataLossError(
         absl::StrCat(path, ": has ", bytes, " bytes, ", file.bytes, " were written"));
   }
-  Checksum checksum;
+  Hasher checksum;
   for (int64_t at = 0; at < bytes; at += kPiece) {
     const int64_t length = std::min(kPiece, bytes - at);
     GG_ASSIGN_OR_RETURN(const std::string piece, platform::ReadRange(path, at, length, kPiece));
-    checksum.Add(piece);
+    checksum.AddValues(piece);
   }
   if (checksum.value() == file.checksum) return absl::OkStatus();
   return absl::DataLossError(absl::StrCat(path, ": is corrupt: checksum mismatch"));

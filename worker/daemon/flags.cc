@@ -16,12 +16,12 @@
 #include "platform/affinity.h"
 #include "platform/cache_folder.h"
 #include "platform/cpu_quota.h"
+#include "platform/file.h"
 #include "platform/flags/empty_values.h"
 #include "platform/gpu/nvidia.h"
 #include "platform/host.h"
 #include "platform/listen.h"
 #include "platform/placed_thread.h"
-#include "platform/read_file.h"
 #include "platform/topology.h"
 #include "rdma/port_list.h"
 #include "telemetry/build_version.h"
@@ -65,7 +65,7 @@ absl::StatusOr<VerbsTransportOptions::Polling> ParsePolling(absl::string_view te
 absl::Status UseJoinToken(const CLI::App& app, std::string text, const std::string& file,
                           WorkerFlags& flags) {
   if (!file.empty()) {
-    GG_ASSIGN_OR_RETURN(text, ReadSmallFile(file, 1 << 20));
+    GG_ASSIGN_OR_RETURN(text, platform::ReadFile(file, 1 << 20));
   }
   GG_ASSIGN_OR_RETURN(flags.join, ParseJoinToken(text));
   if (flags.join->role != Role::kWorker) {

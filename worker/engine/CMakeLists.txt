@@ -6,5 +6,4 @@ gg_library(worker/engine
   DEPS core platform core/spec core/metrics kernels model model/onnx model/package model/safetensors worker/arena worker/samples worker/nn
        worker/nn/models worker/optim worker/data worker/data/formats worker/trade worker/transport worker/exchange
        worker/train worker/hybrid worker/engine/state
-  ABSL status statusor strings span time function_ref
-  PRIVATE_EXT xxhash)
+  ABSL status statusor strings span time function_ref)

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/engine/engine_stepper.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <bit>
 #include <optional>
-#include <thread>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -12,6 +13,7 @@
 #include "core/spec/data_paths.h"
 #include "core/spec/target_scaling.h"
 #include "core/status.h"
+#include "platform/affinity.h"
 #include "worker/engine/evaluate.h"
 #include "worker/engine/open_epochs.h"
 #include "worker/engine/sample_feed.h"
@@ -33,7 +35,8 @@ int DecodeThreads(const DataSpec& data, const Device& device) {
   if (data.threads > 0) return static_cast<int>(data.threads);
   if (device.uses_host_memory())
     return std::max(1, device.compute_threads() / kComputeThreadsPerDecoder);
-  return std::clamp(static_cast<int>(std::thread::hardware_concurrency()), 1, kMaxGpuDecoders);
+  // This thread may be pinned, but the decoders get the CPUs of the process's first thread.
+  return std::min(UsableCpus(getpid()), kMaxGpuDecoders);
 }
 
 uint64_t ShardMemoryBytes(const DataSpec& data) {

@@ -13,7 +13,7 @@
 #include "core/spec/exchange/algorithms.h"
 #include "core/spec/exchange_use.h"
 #include "core/status.h"
-#include "platform/read_file.h"
+#include "platform/file.h"
 
 namespace gg {
 namespace {
@@ -29,7 +29,8 @@ absl::StatusOr<std::unique_ptr<PartnerSchedule>> ScheduleOf(const ExchangeSpec& 
     if (spec.graph_file.empty()) {
       return absl::InvalidArgumentError(absl::StrCat("schedule graph needs ", kGraphField));
     }
-    const absl::StatusOr<std::string> text = ReadSmallFile(spec.graph_file, kLongestScheduleGraph);
+    const absl::StatusOr<std::string> text =
+        platform::ReadFile(spec.graph_file, kLongestScheduleGraph);
     if (!text.ok()) return Annotate(text.status(), kGraphField);
     absl::StatusOr<ScheduleGraph> graph = ParseScheduleGraph(*text, spec.graph_file);
     if (!graph.ok()) return Annotate(graph.status(), kGraphField);

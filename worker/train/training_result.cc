@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/train/training_result.h"
 
-#include <xxhash.h>
-
 #include <cmath>
-#include <memory>
 
+#include "core/hasher.h"
 #include "core/status.h"
 #include "kernels/host_view.h"
 #include "worker/arena/lazy_device.h"
@@ -34,16 +32,14 @@ absl::Status FillModel(Device& device, Stream& stream, ParamArena& arena, Metric
                        TrainingResult& result) {
   MirrorSource* const source = MirrorSourceOf(device);
   const size_t floats = source == nullptr ? arena.size() : kMirrorPieceFloats;
-  const std::unique_ptr<XXH3_state_t, decltype(&XXH3_freeState)> hash(XXH3_createState(),
-                                                                      &XXH3_freeState);
-  XXH3_64bits_reset(hash.get());
+  Hasher hash;
   result.squared_parameter_norm = 0;
   for (size_t at = 0; at < arena.size(); at += floats) {
     const ConstFlat piece = arena.weights().subspan(at, floats);
     GG_ASSIGN_OR_RETURN(const double squared, device.SquaredNorm(stream, piece));
     result.squared_parameter_norm += squared;
     GG_ASSIGN_OR_RETURN(const HostView view, HostView::Of(device, stream, piece));
-    XXH3_64bits_update(hash.get(), view.values().data(), piece.size() * sizeof(float));
+    hash.AddValues(view.values());
     if (source != nullptr) GG_RETURN_IF_ERROR(source->Evict());
   }
   if (!std::isfinite(result.squared_parameter_norm)) {
@@ -52,7 +48,7 @@ absl::Status FillModel(Device& device, Stream& stream, ParamArena& arena, Metric
         "the final weights are not finite: training has diverged; lower the learning rate");
   }
   GG_RETURN_IF_ERROR(CheckNotExploded(device, stream, arena));
-  result.model_checksum = XXH3_64bits_digest(hash.get());
+  result.model_checksum = hash.value();
   result.parameter_count = arena.parameter_count();
   return absl::OkStatus();
 }

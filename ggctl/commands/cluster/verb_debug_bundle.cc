@@ -30,7 +30,6 @@
 #include "ggctl/output/views/job_workers.h"
 #include "platform/aside.h"
 #include "platform/file.h"
-#include "platform/read_file.h"
 
 namespace gg {
 
@@ -152,7 +151,7 @@ absl::StatusOr<std::string> Pack(Signals* signals, const std::string& parent,
   if (!end->signalled && end->code == 0) return platform::ReadFile(archive, kMostArchiveBytes);
   if (stopped) return Interrupted();
   return absl::UnknownError(absl::StrCat("cannot write ", archive, ": tar ", end->ToString(), ": ",
-                                         ReadSmallFile(log, kMostFactBytes).value_or("")));
+                                         platform::ReadFile(log, kMostFactBytes).value_or("")));
 }
 
 // The one that is named, or the newest.
@@ -201,7 +200,7 @@ absl::Status Bundle(Session& session, Signals* signals, const std::vector<Bundle
     GG_RETURN_IF_ERROR(Store(root, file.name, output->text));
   }
   for (const char* fact : kFacts) {
-    const auto content = ReadSmallFile(fact, kMostFactBytes);
+    const auto content = platform::ReadFile(fact, kMostFactBytes);
     if (content.ok()) GG_RETURN_IF_ERROR(Store(root, absl::StrCat("machine", fact), *content));
   }
   GG_RETURN_IF_ERROR(Store(root, "README.txt", index));

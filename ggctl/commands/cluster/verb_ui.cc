@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
-#include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -15,6 +14,7 @@
 #include "ggctl/cluster/signals.h"
 #include "ggctl/commands/verb.h"
 #include "platform/host.h"
+#include "platform/spawn.h"
 #include "telemetry/http_server.h"
 #include "web/answer.h"
 
@@ -49,19 +49,8 @@ class ClientView final : public ClusterView {
 };
 
 // Starts what this desktop opens addresses with; it may outlive this process, as a browser does. 0: it cannot be started.
-pid_t OpenInBrowser(std::string address) {
-  std::string program = "xdg-open";
-  char* const arguments[] = {program.data(), address.data(), nullptr};
-  posix_spawnattr_t attributes;
-  posix_spawnattr_init(&attributes);
-  sigset_t none;
-  sigemptyset(&none);
-  posix_spawnattr_setsigmask(&attributes, &none);  // not the one of Signals
-  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSID);
-  pid_t pid = 0;
-  const int failed = posix_spawnp(&pid, program.c_str(), nullptr, &attributes, arguments, environ);
-  posix_spawnattr_destroy(&attributes);
-  return failed == 0 ? pid : 0;
+pid_t OpenInBrowser(const std::string& address) {
+  return platform::Spawn({.words = {"xdg-open", address}, .new_session = true}).value_or(0);
 }
 
 // Without --listen any free port does when the usual one is taken, as by another `ggctl ui`.

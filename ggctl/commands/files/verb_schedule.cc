@@ -19,7 +19,7 @@
 #include "ggctl/output/output.h"
 #include "ggctl/output/pager.h"
 #include "ggctl/output/views/schedule_view.h"
-#include "platform/read_file.h"
+#include "platform/file.h"
 
 namespace gg {
 namespace {
@@ -58,7 +58,7 @@ absl::StatusOr<std::unique_ptr<PartnerSchedule>> Make(const ScheduleExplainOptio
   made.size = options.workers.value_or(1);
   if (graph) {
     GG_ASSIGN_OR_RETURN(const std::string text,
-                        ReadSmallFile(options.graph_file, kLongestScheduleGraph));
+                        platform::ReadFile(options.graph_file, kLongestScheduleGraph));
     GG_ASSIGN_OR_RETURN(ScheduleGraph parsed, ParseScheduleGraph(text, options.graph_file));
     if (!options.workers.has_value()) made.size = parsed.size;
     if (made.size > kMostWorkers) {

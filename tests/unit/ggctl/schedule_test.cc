@@ -168,7 +168,7 @@ INSTANTIATE_TEST_SUITE_P(
         Mistake{{"--schedule", "ring", "--workers", "6", "--graph-file", "x"}, "graph only"},
         Mistake{{"--schedule", "graph"}, "needs --graph-file"},
         Mistake{{"--schedule", "graph", "--graph-file", "/nonexistent"},
-                "cannot read /nonexistent: No such file"},
+                "/nonexistent: cannot be opened: No such file"},
         Mistake{{"--schedule", "graph", "--graph-file", "/"}, "is not a regular file"},
         Mistake{{"--schedule", "ring", "--workers", "4", "-o", "wide"},
                 "wide not in {table,json,yaml,dot,svg}"}));

@@ -23,8 +23,8 @@
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
 #include "core/clock.h"
+#include "core/hasher.h"
 #include "core/status.h"
-#include "worker/data/formats/hasher.h"
 
 namespace gg {
 namespace {

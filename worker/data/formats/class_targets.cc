@@ -14,8 +14,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "core/first_names.h"
+#include "core/hasher.h"
 #include "core/status.h"
-#include "worker/data/formats/hasher.h"
 #include "worker/data/formats/label_lists.h"
 #include "worker/data/formats/task.h"
 

@@ -14,10 +14,10 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "core/first_names.h"
+#include "core/hasher.h"
 #include "core/status.h"
 #include "worker/data/formats/cache_file.h"
 #include "worker/data/formats/class_tree.h"
-#include "worker/data/formats/hasher.h"
 #include "worker/data/formats/listing.h"
 #include "worker/data/formats/near_names.h"
 

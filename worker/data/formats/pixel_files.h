@@ -13,10 +13,10 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
+#include "core/hasher.h"
 #include "worker/data/dataset.h"
 #include "worker/data/formats/byte_stream.h"
 #include "worker/data/formats/cache_file.h"
-#include "worker/data/formats/hasher.h"
 
 namespace gg {
 

@@ -15,10 +15,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "core/hasher.h"
 #include "core/status.h"
 #include "worker/data/formats/cache_file.h"
 #include "worker/data/formats/found_data.h"
-#include "worker/data/formats/hasher.h"
 
 namespace gg {
 namespace {

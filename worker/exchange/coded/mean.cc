@@ -7,8 +7,10 @@
 #include <cmath>
 #include <cstring>
 #include <numeric>
-#include <thread>
 #include <utility>
+
+#include "platform/affinity.h"
+#include "platform/parallel.h"
 
 namespace gg {
 namespace {
@@ -55,16 +57,12 @@ Bytes CodedMean::message_from(Rank sender) {
 }
 
 void CodedMean::ForEachTile(absl::FunctionRef<void(const CodedTile&, TileState&)> work) {
-  static const size_t max_threads =
-      std::min<size_t>(kMaxCodingThreads, std::thread::hardware_concurrency());
-  const size_t threads = std::min(max_threads, (chunk_.end - chunk_.begin) / kCodedValuesPerThread);
+  size_t threads = std::min(kMaxCodingThreads, (chunk_.end - chunk_.begin) / kCodedValuesPerThread);
+  if (threads > 1) threads = std::min<size_t>(threads, UsableCpus());
   std::atomic<size_t> next = 0;
-  const auto take_tiles = [&] {
+  RunOnThreads(std::max<size_t>(threads, 1), [&](size_t /*thread*/) {
     for (size_t i = next++; i < states_.size(); i = next++) work(chunk_.tiles[i], states_[i]);
-  };
-  std::vector<std::jthread> helpers;
-  while (helpers.size() + 1 < threads) helpers.emplace_back(take_tiles);
-  take_tiles();
+  });
 }
 
 // The owners count as one more sender after the workers.

@@ -9,7 +9,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "platform/affinity.h"
-#include "platform/cpu_quota.h"
 #include "worker/transport/member_name.h"
 #include "worker/transport/short_messages.h"
 
@@ -30,14 +29,6 @@ size_t LargestSignMessage(const SignLayout& layout, const SignRoles& roles, size
   for (const BlockRange strip : roles.strips)
     bytes = std::max(bytes, SignMessage::CapacityFor(layout, strip, members));
   return bytes;
-}
-
-// Returns the CPUs that the calling thread may use. --threads is no guide: a script's worker may
-// have 1, while the script computes on a GPU.
-int CpusForAnswers() {
-  static const auto quota = static_cast<int>(std::ceil(CgroupCpuLimit()));
-  const auto cpus = static_cast<int>(Affinity().size());
-  return quota > 0 ? std::min(quota, cpus) : cpus;
 }
 
 }  // namespace
@@ -346,7 +337,7 @@ void SignLinks::OnNote(size_t owner, Rank from, uint64_t note) {
 void SignLinks::Wake() {
   if (MutexLock lock(&monitor_.mu); services_.empty() || std::exchange(serving_, true)) return;
   const auto serve = [self = shared_from_this()](const absl::Status&) {
-    self->Serve(CpusForAnswers());
+    self->Serve(UsableCpus());
   };
   if (capacity_ * size_ <= kMaxInlineBytes || thread_.Post(nullptr, serve) == 0) Serve(/*cpus=*/1);
 }

@@ -10,10 +10,10 @@
 
 #include <algorithm>
 #include <cstring>
-#include <memory>
 
 #include "absl/strings/str_cat.h"
 #include "core/fail_points.h"
+#include "core/hasher.h"
 #include "core/status.h"
 
 namespace gg {
@@ -55,7 +55,7 @@ absl::Status Malformed(absl::string_view what) {
 class HashingCopier {
  public:
   // `into` may be null: nothing is copied.
-  explicit HashingCopier(uint8_t* into) : into_(into) { XXH3_64bits_reset(hash_.get()); }
+  explicit HashingCopier(uint8_t* into) : into_(into) {}
 
   void Add(const uint8_t* data, uint64_t bytes) {
     for (uint64_t at = 0; at < bytes; at += kPiece) {
@@ -64,15 +64,14 @@ class HashingCopier {
         std::memcpy(into_, data + at, size);
         into_ += size;
       }
-      XXH3_64bits_update(hash_.get(), data + at, size);
+      hash_.AddBytes({data + at, size});
     }
   }
-  uint64_t checksum() const { return XXH3_64bits_digest(hash_.get()); }
+  uint64_t checksum() const { return hash_.value(); }
 
  private:
   uint8_t* into_;
-  const std::unique_ptr<XXH3_state_t, decltype(&XXH3_freeState)> hash_{XXH3_createState(),
-                                                                       &XXH3_freeState};
+  Hasher hash_;
 };
 
 }  // namespace

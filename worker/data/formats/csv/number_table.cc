@@ -8,9 +8,9 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "core/first_names.h"
+#include "core/hasher.h"
 #include "core/status.h"
 #include "worker/data/formats/csv/cell_number.h"
-#include "worker/data/formats/hasher.h"
 #include "worker/data/formats/label_lists.h"
 
 namespace gg {

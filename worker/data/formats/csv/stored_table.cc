@@ -6,8 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "core/hasher.h"
 #include "core/status.h"
-#include "worker/data/formats/hasher.h"
 
 namespace gg {
 namespace {

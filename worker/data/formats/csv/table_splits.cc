@@ -10,9 +10,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "core/first_names.h"
+#include "core/hasher.h"
 #include "core/status.h"
 #include "worker/data/formats/class_targets.h"
-#include "worker/data/formats/hasher.h"
 #include "worker/data/formats/label_lists.h"
 #include "worker/data/formats/task.h"
 

@@ -14,7 +14,7 @@ absl::string_view ParquetConverterSource() { return R"python(@converter@)python"
 
 gg_library(worker/data/formats/parquet
   SRCS conversion.cc parquet.cc python_process.cc "${embedded}"
-  DEPS core core/spec worker/data worker/data/formats worker/data/formats/csv
+  DEPS core platform core/spec worker/data worker/data/formats worker/data/formats/csv
   PRIVATE_EXT json
   ABSL algorithm_container span status statusor strings time)
 set_source_files_properties("${embedded}" TARGET_DIRECTORY ${compiled_in} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -3,7 +3,6 @@
 
 #include <fcntl.h>
 #include <poll.h>
-#include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -11,13 +10,14 @@
 #include <cerrno>
 #include <csignal>
 #include <optional>
-#include <system_error>
+#include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "core/clock.h"
 #include "core/descriptor.h"
 #include "core/status.h"
+#include "platform/spawn.h"
 
 namespace gg {
 namespace {
@@ -47,28 +47,8 @@ absl::StatusOr<pid_t> SpawnPython(const PythonRun& run, int data, int messages) 
   std::vector<std::string> words = {run.interpreter, "-c", kPythonPrologue,
                                     std::string(run.program)};
   words.insert(words.end(), run.arguments.begin(), run.arguments.end());
-  std::vector<char*> arguments(words.size() + 1);
-  for (size_t i = 0; i < words.size(); ++i) arguments[i] = words[i].data();
-  posix_spawn_file_actions_t actions;
-  posix_spawn_file_actions_init(&actions);
-  posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-  posix_spawn_file_actions_adddup2(&actions, messages, STDOUT_FILENO);
-  posix_spawn_file_actions_adddup2(&actions, messages, STDERR_FILENO);
-  posix_spawn_file_actions_adddup2(&actions, data, kPythonDataDescriptor);
-  posix_spawnattr_t attributes;
-  posix_spawnattr_init(&attributes);
-  sigset_t none;
-  sigemptyset(&none);
-  posix_spawnattr_setsigmask(&attributes, &none);
-  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
-  pid_t pid = 0;
-  const int error =
-      posix_spawnp(&pid, arguments[0], &actions, &attributes, arguments.data(), environ);
-  posix_spawnattr_destroy(&attributes);
-  posix_spawn_file_actions_destroy(&actions);
-  if (error == 0) return pid;
-  return absl::NotFoundError(
-      absl::StrCat("cannot start ", run.interpreter, ": ", std::generic_category().message(error)));
+  return platform::Spawn(
+      {.words = std::move(words), .descriptors = {platform::kDevNull, messages, messages, data}});
 }
 
 // A child that is killed unless it has ended by itself.

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/data/formats/open_data.h"
+#include "core/hasher.h"
 
 #include <algorithm>
 #include <cmath>
@@ -18,7 +19,6 @@
 #include "worker/data/formats/class_targets.h"
 #include "worker/data/formats/csv/csv.h"
 #include "worker/data/formats/formats.h"
-#include "worker/data/formats/hasher.h"
 #include "worker/data/formats/image_folder.h"
 #include "worker/data/formats/name_words.h"
 #include "worker/data/formats/npy/npy.h"

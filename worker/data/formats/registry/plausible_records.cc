@@ -11,10 +11,10 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "core/clock.h"
+#include "core/hasher.h"
 #include "core/rng.h"
 #include "core/status.h"
 #include "worker/data/formats/found_data.h"
-#include "worker/data/formats/hasher.h"
 #include "worker/data/formats/record_index.h"
 #include "worker/data/formats/registry/plausibility.h"
 

@@ -149,11 +149,12 @@ absl::StatusOr<std::shared_ptr<const ShardSource>> OpenRemoteShards(
     const std::vector<std::string>& urls, std::shared_ptr<HttpClient> http, int64_t cache_mib,
     const OpenOptions& options, std::vector<DataWarning>& warnings) {
   std::vector<RemoteFile> files(urls.size());
-  GG_RETURN_IF_ERROR(ForEachConcurrently(
-      urls.size(), options.may_continue, [&](size_t i, MayContinue may_continue) -> absl::Status {
-        GG_ASSIGN_OR_RETURN(files[i], http->Stat(urls[i], may_continue));
-        return absl::OkStatus();
-      }));
+  GG_RETURN_IF_ERROR(ForEachInParallel(urls.size(), kConcurrentShards, options.may_continue,
+                                       [&](size_t i, MayContinue may_continue) -> absl::Status {
+                                         GG_ASSIGN_OR_RETURN(files[i],
+                                                             http->Stat(urls[i], may_continue));
+                                         return absl::OkStatus();
+                                       }));
   const uint64_t limit = static_cast<uint64_t>(std::clamp<int64_t>(cache_mib, 0, 1LL << 40)) << 20;
   uint64_t required = 0;  // by shards that can only be fetched whole
   for (const RemoteFile& file : files) {

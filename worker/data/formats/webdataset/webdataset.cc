@@ -80,10 +80,11 @@ absl::Status BuildTarIndex(const SplitShards& shards, const OpenOptions& options
   std::string ambiguity;
   for (size_t begin = 0; begin < shards.count; begin += kWindow) {
     std::vector<TarSamples> window(std::min(kWindow, shards.count - begin));
-    GG_RETURN_IF_ERROR(ForEachConcurrently(
-        window.size(), options.may_continue, [&](size_t i, MayContinue may_continue) {
-          return shards.source->Scan(shards.first + begin + i, window[i], may_continue);
-        }));
+    GG_RETURN_IF_ERROR(ForEachInParallel(window.size(), kConcurrentShards, options.may_continue,
+                                         [&](size_t i, MayContinue may_continue) {
+                                           return shards.source->Scan(shards.first + begin + i,
+                                                                      window[i], may_continue);
+                                         }));
     for (size_t i = 0; i < window.size(); ++i) {
       const ShardContent content = window[i].Take();
       for (const auto& [image, label] : content.samples) {

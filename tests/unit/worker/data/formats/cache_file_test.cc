@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/data/formats/cache_file.h"
+#include "core/hasher.h"
 
 #include <gtest/gtest.h>
 
@@ -8,7 +9,6 @@
 #include <fstream>
 
 #include "tests/support/test_files.h"
-#include "worker/data/formats/hasher.h"
 #include "worker/data/formats/record_index.h"
 
 namespace gg {

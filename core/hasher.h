@@ -2,10 +2,12 @@
 //
 // XXH3 (64 bits) of a stream of bytes, for checksums and fingerprints. Numbers count in the byte
 // order of the host. Thread-safety: thread-compatible.
-#ifndef GOSSIPGRAD_WORKER_DATA_FORMATS_HASHER_H_
-#define GOSSIPGRAD_WORKER_DATA_FORMATS_HASHER_H_
+#ifndef GOSSIPGRAD_CORE_HASHER_H_
+#define GOSSIPGRAD_CORE_HASHER_H_
 
 #include <cstdint>
+#include <ranges>
+#include <span>
 
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
@@ -22,6 +24,11 @@ class Hasher {
   ~Hasher();
 
   Hasher& AddBytes(absl::Span<const uint8_t> bytes);
+  // Adds the memory of a string, vector or span, without its length.
+  Hasher& AddValues(const std::ranges::contiguous_range auto& values) {
+    const std::span bytes = std::as_bytes(std::span(values));
+    return AddBytes({reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size()});
+  }
   Hasher& AddNumber(uint64_t number);
   Hasher& AddText(absl::string_view text);  // with its length
   uint64_t value() const;
@@ -42,4 +49,4 @@ inline absl::Span<const uint8_t> TextBytes(absl::string_view text) {
 
 }  // namespace gg
 
-#endif  // GOSSIPGRAD_WORKER_DATA_FORMATS_HASHER_H_
+#endif  // GOSSIPGRAD_CORE_HASHER_H_

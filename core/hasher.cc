@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "worker/data/formats/hasher.h"
+#include "core/hasher.h"
 
 #include <xxhash.h>
+#if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
+#include <xxh_x86dispatch.h>  // the same functions with the widest vectors that this CPU has
+#endif
 
 namespace gg {
 
