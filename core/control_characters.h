@@ -16,16 +16,9 @@
 
 namespace gg {
 
-// `character` is one valid UTF-8 character.
-inline uint32_t CodePointOf(absl::string_view character) {
-  uint32_t code = static_cast<uint8_t>(character[0]);
-  if (character.size() > 1) code &= 0x7FU >> character.size();
-  for (const char c : character.substr(1)) code = code << 6 | (static_cast<uint8_t>(c) & 0x3FU);
-  return code;
-}
-
-// C0, DEL, C1, the line and paragraph separators, and Unicode's Bidi_Control characters.
-inline bool IsControlCharacter(uint32_t code) {
+// C0, DEL, C1, the line and paragraph separators, and Unicode's Bidi_Control characters. Also -1,
+// which CodePointOf gives for an invalid byte.
+inline bool IsControlCharacter(int32_t code) {
   return code < 0x20 || (code >= 0x7F && code <= 0x9F) || code == 0x061C || code == 0x200E ||
          code == 0x200F || (code >= 0x2028 && code <= 0x202E) || (code >= 0x2066 && code <= 0x2069);
 }
@@ -37,7 +30,7 @@ inline std::string EscapeUnicodeControls(absl::string_view text) {
     const size_t length = Utf8CharacterLength(text);
     const absl::string_view character = text.substr(0, std::max<size_t>(1, length));
     text.remove_prefix(character.size());
-    const uint32_t code = length == 0 ? 0 : CodePointOf(character);
+    const int32_t code = CodePointOf(character);
     if (code >= 0x20 && IsControlCharacter(code)) {
       absl::StrAppend(&out, "\\u", absl::Hex(code, absl::kZeroPad4));
     } else {

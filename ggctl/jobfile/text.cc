@@ -26,7 +26,7 @@ std::string Shown(absl::string_view text, bool keep_lines) {
       out += '\n';
     } else if (c == '\n' || c == '\t') {
       out += ' ';
-    } else if ((length == 1 && c >= 0x80) || IsControlCharacter(CodePointOf(character))) {
+    } else if (IsControlCharacter(CodePointOf(character))) {
       out += '?';
     } else {
       out.append(character.data(), character.size());

@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "ggctl/output/cells.h"
 
-#include <locale.h>
-#include <wchar.h>
-
 #include <algorithm>
 #include <cmath>
 #include <cstddef>
@@ -50,27 +47,6 @@ std::string ShareBar(double share, int cells, bool utf8) {
   }
   for (int i = used; i < cells; ++i) bar += "░";
   return bar;
-}
-
-int TerminalColumns(absl::string_view text) {
-  if (std::all_of(text.begin(), text.end(), [](unsigned char c) { return c < 0x80; }))
-    return static_cast<int>(text.size());
-  // The system knows them, but for the locale in force, which may be one without such characters.
-  static const locale_t kUtf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", nullptr);
-  if (kUtf8 == nullptr) return static_cast<int>(CountCharacters(text));
-  const locale_t before = uselocale(kUtf8);
-  int columns = 0;
-  while (!text.empty()) {
-    wchar_t character = 0;
-    mbstate_t state = {};
-    const size_t length = mbrtowc(&character, text.data(), text.size(), &state);
-    const bool valid = length > 0 && length <= text.size();
-    const int width = valid ? wcwidth(character) : 1;
-    columns += width < 0 ? 1 : width;  // newer than the system's table
-    text.remove_prefix(valid ? length : 1);
-  }
-  uselocale(before);
-  return columns;
 }
 
 std::string Fit(absl::string_view given, int columns) {

@@ -12,9 +12,6 @@
 
 namespace gg {
 
-// How many columns `text` takes: two for most characters of East Asia, none for accents that stand on the one before.
-int TerminalColumns(absl::string_view text);
-
 // Cut at `columns`, without control characters.
 std::string Fit(absl::string_view text, int columns);
 

@@ -12,8 +12,8 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "core/first_names.h"
+#include "core/utf8.h"
 #include "ggctl/jobfile/text.h"
-#include "ggctl/output/cells.h"
 
 namespace gg {
 

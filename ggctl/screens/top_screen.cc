@@ -11,6 +11,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
+#include "core/utf8.h"
 #include "ggctl/exit_code.h"
 #include "ggctl/output/cells.h"
 #include "ggctl/output/format.h"

@@ -252,6 +252,12 @@ class Tables(LayoutTest):
         self.expect("d", warning='only one sample: "atn"')
         self.write("d/labels.csv", clean.replace("ant", "caf\u00e9", 5).replace("ant", "cafe\u0301"))
         self.expect("d", warning="Unicode form")
+        self.write("d/labels.csv", clean.replace("ant", "\u00c4pfel", 5).replace("ant", "\u00e4pfel"))
+        self.expect("d", warning="letter case")
+        # Bus, decomposed as macOS may store it, and squirrel; and two Greek letters.
+        for one, other in (("\u30cf\u3099\u30b9", "\u30ea\u30b9"), ("\u0394", "\u03b4")):
+            self.write("d/labels.csv", clean.replace("ant", one, 5).replace("ant", other))
+            self.expect("d")
 
 
 class Checks(LayoutTest):

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/log_text.h"
 #include "core/rng.h"
+#include "core/utf8.h"
 #include "ggctl/jobfile/spec_writer.h"
 #include "ggctl/jobfile/text.h"
 #include "ggctl/output/cells.h"

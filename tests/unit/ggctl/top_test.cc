@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "core/utf8.h"
 #include "ggctl/output/cells.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/views/job_workers.h"

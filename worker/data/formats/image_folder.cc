@@ -16,10 +16,10 @@
 #include "core/first_names.h"
 #include "core/hasher.h"
 #include "core/status.h"
+#include "core/utf8.h"
 #include "worker/data/formats/cache_file.h"
 #include "worker/data/formats/class_tree.h"
 #include "worker/data/formats/listing.h"
-#include "worker/data/formats/near_names.h"
 
 namespace gg {
 namespace {
@@ -140,12 +140,14 @@ absl::Status ExpectTwoClasses(const ClassTree& train) {
 // " (training has Cat, which ...)" for the first of `unknown` that has a near match, else "".
 std::string NearClassHint(const ClassTree& train, const std::vector<std::string>& unknown) {
   for (const std::string& name : absl::MakeSpan(unknown).subspan(0, kShownClasses)) {
-    const auto near = absl::c_find_if(
-        train.classes, [&](const std::string& known) { return AreNearNames(name, known); });
+    const auto near = absl::c_find_if(train.classes, [&](const std::string& known) {
+      return LowerCaseUtf8(name) == LowerCaseUtf8(known);
+    });
     if (near == train.classes.end()) continue;
     return absl::StrCat(
         " (", name, " differs from the training class ", *near, " in ",
-        absl::EqualsIgnoreCase(name, *near) ? "letter case" : "its Unicode normalisation", ")");
+        NormalizedUtf8(name) == NormalizedUtf8(*near) ? "its Unicode normalisation" : "letter case",
+        ")");
   }
   return "";
 }

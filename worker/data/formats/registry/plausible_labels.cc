@@ -15,10 +15,10 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "core/first_names.h"
+#include "core/utf8.h"
 #include "worker/data/formats/found_data.h"
 #include "worker/data/formats/listing.h"
 #include "worker/data/formats/name_words.h"
-#include "worker/data/formats/near_names.h"
 #include "worker/data/formats/registry/plausibility.h"
 #include "worker/data/formats/registry/subset.h"
 
@@ -27,9 +27,10 @@ namespace {
 
 // Without letter case, separators and a final full stop. "A+" and "A-" stay apart, as do "a" and "A".
 std::string SpellingKey(const std::string& name) {
-  if (absl::c_count_if(name, absl::ascii_isalpha) < 3) return name;
-  return absl::StrReplaceAll(absl::AsciiStrToLower(absl::StripSuffix(name, ".")),
-                             {{" ", ""}, {"_", ""}});
+  std::string composed = NormalizedUtf8(name);
+  const auto begins_letter = [](unsigned char c) { return absl::ascii_isalpha(c) || c >= 0xC0; };
+  if (absl::c_count_if(composed, begins_letter) < 3) return composed;
+  return absl::StrReplaceAll(LowerCaseUtf8(absl::StripSuffix(name, ".")), {{" ", ""}, {"_", ""}});
 }
 
 // Of a table, where each cell is typed by itself.
@@ -54,17 +55,10 @@ void CheckForTypos(OpenedData& data) {
 }
 
 void CheckClassNames(OpenedData& data) {
-  constexpr size_t kMaxAccented = 1000;
   const std::vector<std::string>& names = data.train->class_names;
   std::map<std::string, absl::string_view> spellings;
-  std::vector<absl::string_view> accented;
   for (const std::string& name : names) {
-    absl::string_view first = spellings.try_emplace(SpellingKey(name), name).first->second;
-    if (!absl::c_all_of(name, absl::ascii_isascii) && accented.size() < kMaxAccented) {
-      accented.push_back(name);
-      if (first == name)
-        first = *absl::c_find_if(accented, [&](auto other) { return AreNearNames(other, name); });
-    }
+    const absl::string_view first = spellings.try_emplace(SpellingKey(name), name).first->second;
     if (first == name) continue;
     return WarnOfData(data,
                       absl::StrCat("the classes \"", first, "\" and \"", name,

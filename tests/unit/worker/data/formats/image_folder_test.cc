@@ -72,13 +72,15 @@ TEST_F(ImageFolder, UnknownTestClassAndSingleClassAreErrors) {
 TEST_F(ImageFolder, AnUnknownTestClassNamesItsNearMatch) {
   WritePets("train");
   WriteImages({"train/caf\u00E9/0.png", "case/Cat/0.png", "case/dog/0.png", "nfd/cafe\u0301/0.png",
-               "nfd/dog/0.png", "other/caf\u00E8/0.png", "other/dog/0.png"});
+               "nfd/dog/0.png", "other/caf\u00E8/0.png", "other/dog/0.png", "upper/CAF\u00C9/0.png",
+               "upper/dog/0.png"});
   DataSpec spec = Auto("train");
   const auto expect = [&](const char* test, const char* first, const char* second) {
     spec.test_path = folder_.In(test);
     ExpectRefused(spec, absl::StatusCode::kInvalidArgument, first, second);
   };
   expect("case", "Cat differs from the training class cat", "letter case");
+  expect("upper", "training class caf\u00E9", "letter case");
   expect("nfd", "training class caf\u00E9", "Unicode normalisation");
   expect("other", "has classes without images", "caf\u00E8; add");
 }
