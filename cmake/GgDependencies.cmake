@@ -99,7 +99,7 @@ macro(gg_find_leptonica)
   gg_ext(leptonica "${GG_LEPTONICA}")
 endmacro()
 macro(gg_find_curl)
-  find_package(CURL REQUIRED)
+  find_package(CURL 7.85 REQUIRED)  # for curl_easy_header and CURLOPT_PROTOCOLS_STR
   gg_ext(curl CURL::libcurl)
 endmacro()
 macro(gg_find_xxhash)

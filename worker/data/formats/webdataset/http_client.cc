@@ -11,6 +11,7 @@
 #include <ctime>
 #include <filesystem>
 #include <fstream>
+#include <memory>
 #include <optional>
 #include <utility>
 
@@ -80,29 +81,40 @@ absl::StatusOr<std::string> ReadDataToken() {
   return std::string(token);
 }
 
-// All before the path, in lower case.
-std::string OriginOfUrl(absl::string_view url) {
-  return absl::AsciiStrToLower(url.substr(0, url.find_first_of("/?#", url.find("://") + 3)));
+// "" if the URL lacks that part or is malformed; the request itself reports the latter.
+std::string LowerCasePartOfUrl(const std::string& url, CURLUPart part) {
+  const std::unique_ptr<CURLU, decltype(&curl_url_cleanup)> parsed(curl_url(), &curl_url_cleanup);
+  char* text = nullptr;
+  if (curl_url_set(parsed.get(), CURLUPART_URL, url.c_str(), CURLU_ALLOW_SPACE) == CURLUE_OK)
+    curl_url_get(parsed.get(), part, &text, CURLU_DEFAULT_PORT);
+  const std::unique_ptr<char, decltype(&curl_free)> owner(text, &curl_free);
+  return absl::AsciiStrToLower(absl::NullSafeStringView(text));
 }
 
-bool IsLoopbackOrigin(absl::string_view origin) {
-  const size_t colon = origin.find_last_not_of("0123456789");
-  if (origin[colon] == ':') origin = origin.substr(0, colon);
-  const std::string host(absl::StripPrefix(origin, "http://"));
+std::string OriginOfUrl(const std::string& url) {
+  return absl::StrCat(LowerCasePartOfUrl(url, CURLUPART_SCHEME), "://",
+                      LowerCasePartOfUrl(url, CURLUPART_HOST), ":",
+                      LowerCasePartOfUrl(url, CURLUPART_PORT));
+}
+
+bool IsLoopbackUrl(const std::string& url) {
+  const std::string host = LowerCasePartOfUrl(url, CURLUPART_HOST);
   uint8_t address[4];
   return host == "localhost" || host == "[::1]" ||
          (inet_pton(AF_INET, host.c_str(), address) == 1 && address[0] == 127);
 }
 
 // Other queries, such as ?download=true and ?alt=media, still need the token.
-bool IsSignedUrl(absl::string_view url) {
-  const std::string query = absl::AsciiStrToLower(absl::ClippedSubstr(url, url.find('?')));
-  return std::ranges::any_of(std::array{"signature=", "sig=", "token=", "jwt="},
+bool HasCredentials(const std::string& url) {
+  const std::string query = LowerCasePartOfUrl(url, CURLUPART_QUERY);
+  return !LowerCasePartOfUrl(url, CURLUPART_USER).empty() ||
+         !LowerCasePartOfUrl(url, CURLUPART_PASSWORD).empty() ||
+         std::ranges::any_of(std::array{"signature=", "sig=", "token=", "jwt="},
                              [&](const char* key) { return absl::StrContains(query, key); });
 }
 
 // `url` is `named`, or where that redirects to.
-absl::StatusOr<HttpAccess> AccessToUrl(absl::string_view url, absl::string_view named) {
+absl::StatusOr<HttpAccess> AccessToUrl(const std::string& url, const std::string& named) {
   const std::string origin = OriginOfUrl(url);
   if (origin != OriginOfUrl(named)) {
     return HttpAccess{
@@ -110,7 +122,7 @@ absl::StatusOr<HttpAccess> AccessToUrl(absl::string_view url, absl::string_view 
                          "; if that server needs it, name its URL")};
   }
   // Object stores refuse a request with two kinds of credentials.
-  if (absl::StrContains(origin, '@') || IsSignedUrl(url)) {
+  if (HasCredentials(url)) {
     return HttpAccess{"", absl::StrCat("check the URL, and that its credentials have not expired; ",
                                        kDataTokenVariable, " is sent only to URLs without any")};
   }
@@ -120,7 +132,7 @@ absl::StatusOr<HttpAccess> AccessToUrl(absl::string_view url, absl::string_view 
         "", absl::StrCat("check the URL, or give a bearer token in ", kDataTokenVariable, " or ",
                          kDataTokenFileVariable, " (gg-worker uses it only with --data-url)")};
   }
-  if (!origin.starts_with("https:") && !IsLoopbackOrigin(origin)) {
+  if (!origin.starts_with("https:") && !IsLoopbackUrl(url)) {
     return HttpAccess{"", "the token is not sent in clear text; use an https:// URL"};
   }
   return HttpAccess{
@@ -129,7 +141,7 @@ absl::StatusOr<HttpAccess> AccessToUrl(absl::string_view url, absl::string_view 
 }
 
 // Nothing for a code that is worth a retry.
-std::optional<absl::Status> RefusalOfHttpCode(int code, const HttpAccess& access) {
+std::optional<absl::Status> RefusalOfHttpCode(long code, const HttpAccess& access) {
   const std::string text = absl::StrCat("HTTP ", code);
   if (code == 408 || code == 429 || code >= 500) return std::nullopt;
   if (code == 404 || code == 410) {
@@ -166,9 +178,9 @@ std::optional<absl::Status> RefusalOfCurlCode(CURLcode code) {
 }  // namespace
 
 struct HttpResponse {
-  int code = 0;
+  long code = 0;
   std::optional<uint64_t> length, range_first, range_total;
-  std::string etag, modified, date, retry_after;
+  std::string validator, date, retry_after;
   std::optional<uint64_t> position;  // in the file, of the next byte; set when the body begins
 
   bool redirects() const { return code / 100 == 3; }
@@ -184,25 +196,24 @@ struct HttpResponse {
     return absl::Seconds(seconds > 0 ? seconds : 0);
   }
 
-  void TakeHeader(absl::string_view line) {
-    if (absl::StartsWith(line, "HTTP/")) {  // also after a redirect
-      *this = {};
-      if (!absl::SimpleAtoi(line.substr(line.find(' ') + 1, 3), &code)) code = 0;
-      return;
-    }
-    const std::string key = absl::AsciiStrToLower(line.substr(0, line.find(':')));
-    const absl::string_view value = absl::StripAsciiWhitespace(line.substr(line.find(':') + 1));
-    if (key == "content-length") length = ByteCount(value);
-    if (key == "etag") etag = std::string(absl::StripPrefix(value, "W/"));
-    if (key == "last-modified") modified = std::string(value);
-    if (key == "retry-after") retry_after = std::string(value);
-    if (key == "date") date = std::string(value);
-    if (key == "content-range") {  // bytes 0-0/1234
-      const std::vector<absl::string_view> parts = absl::StrSplit(value, absl::ByAnyChar(" -/"));
-      if (parts.size() != 4) return;
-      range_first = ByteCount(parts[1]);
-      range_total = ByteCount(parts[3]);
-    }
+  // Reads the head of the last response, which follows any redirects.
+  void ReadHead(CURL* curl) {
+    const auto header = [curl](const char* name) -> std::string {
+      curl_header* found = nullptr;
+      return curl_easy_header(curl, name, 0, CURLH_HEADER, -1, &found) == CURLHE_OK ? found->value
+                                                                                    : "";
+    };
+    curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &code);
+    length = ByteCount(header("Content-Length"));
+    validator = std::string(absl::StripPrefix(header("ETag"), "W/"));
+    if (validator.empty()) validator = header("Last-Modified");
+    retry_after = header("Retry-After");
+    date = header("Date");
+    const std::vector<std::string> range =  // bytes 0-0/1234
+        absl::StrSplit(header("Content-Range"), absl::ByAnyChar(" -/"));
+    if (range.size() != 4) return;
+    range_first = ByteCount(range[1]);
+    range_total = ByteCount(range[3]);
   }
 };
 
@@ -214,6 +225,7 @@ struct HttpClient::Transfer {
   std::optional<Sink> sink;  // none: Stat, which fills in `file`
   bool whole = false;        // Read: no range, and the file ends where the body does
 
+  CURL* curl = nullptr;  // during an attempt
   HttpAccess access = {};
   HttpResponse response = {};
   std::optional<absl::Status> outcome = {};  // once set, there is no further attempt
@@ -235,7 +247,7 @@ struct HttpClient::Transfer {
       return false;
     }
     const std::optional<uint64_t> size = partial ? response.range_total : response.length;
-    const std::string& validator = response.etag.empty() ? response.modified : response.etag;
+    const std::string& validator = response.validator;
     response.position = partial ? response.range_first : 0;
     if (!response.position.has_value() || *response.position > next) {
       outcome = absl::FailedPreconditionError("the server sent a wrong range; use another server");
@@ -255,6 +267,7 @@ struct HttpClient::Transfer {
 
   // Whether more is wanted. A body is read to its end where possible, to keep the connection.
   bool TakeBody(absl::Span<const uint8_t> bytes) {
+    if (!response.position.has_value()) response.ReadHead(curl);
     if (response.redirects()) return true;
     if (!response.position.has_value() && !BeginBody()) return false;
     const uint64_t first = *response.position;
@@ -271,10 +284,6 @@ struct HttpClient::Transfer {
     return absl::FailedPreconditionError(
         "the file changed on the server while it was in use; restore it, or start the job again");
   }
-  static size_t OnHeader(char* data, size_t, size_t size, void* self) {
-    static_cast<Transfer*>(self)->response.TakeHeader({data, size});
-    return size;
-  }
   static size_t OnBody(char* data, size_t, size_t size, void* self) {
     return static_cast<Transfer*>(self)->TakeBody({reinterpret_cast<uint8_t*>(data), size}) ? size
                                                                                             : 0;
@@ -287,7 +296,7 @@ struct HttpClient::Transfer {
 };
 
 HttpClient::HttpClient(HttpTimeouts timeouts) : timeouts_(timeouts), ca_bundle_(FindCaBundle()) {
-  // Once, and never undone: before libcurl 7.84 neither is thread-safe.
+  // Once, and never undone: other threads may still use libcurl.
   [[maybe_unused]] static const CURLcode kInitialized = curl_global_init(CURL_GLOBAL_DEFAULT);
 }
 
@@ -324,12 +333,8 @@ void HttpClient::Attempt(Transfer& transfer, const std::string& location, long r
   const long stall_seconds = std::max<long>(1, absl::ToInt64Seconds(timeouts_.stall));
   curl_easy_setopt(curl, CURLOPT_URL, url.c_str());
   if (!transfer.whole) curl_easy_setopt(curl, CURLOPT_RANGE, range.c_str());
-    // This also binds redirects.
-#if LIBCURL_VERSION_NUM >= 0x075500
+  // This also binds redirects.
   curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, secure ? "https" : "http,https");
-#else
-  curl_easy_setopt(curl, CURLOPT_PROTOCOLS, long{CURLPROTO_HTTPS | (secure ? 0 : CURLPROTO_HTTP)});
-#endif
   if (access->token.empty()) {
     curl_easy_setopt(curl, CURLOPT_FOLLOWLOCATION, 1L);
     curl_easy_setopt(curl, CURLOPT_MAXREDIRS, redirects_left);
@@ -345,15 +350,15 @@ void HttpClient::Attempt(Transfer& transfer, const std::string& location, long r
   curl_easy_setopt(curl, CURLOPT_LOW_SPEED_LIMIT, 1024L);
   curl_easy_setopt(curl, CURLOPT_LOW_SPEED_TIME, stall_seconds);
   curl_easy_setopt(curl, CURLOPT_BUFFERSIZE, 256L << 10);
-  curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, &Transfer::OnHeader);
-  curl_easy_setopt(curl, CURLOPT_HEADERDATA, &transfer);
   curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, &Transfer::OnBody);
   curl_easy_setopt(curl, CURLOPT_WRITEDATA, &transfer);
   curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, &Transfer::OnProgress);
   curl_easy_setopt(curl, CURLOPT_XFERINFODATA, &transfer);
   curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
 
+  transfer.curl = curl;
   CURLcode code = curl_easy_perform(curl);
+  transfer.response.ReadHead(curl);
   char* target = nullptr;
   curl_easy_getinfo(curl, CURLINFO_REDIRECT_URL, &target);
   const std::string redirect(absl::NullSafeStringView(target));
