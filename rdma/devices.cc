@@ -5,13 +5,13 @@
 #include <fcntl.h>
 
 #include <algorithm>
-#include <array>
-#include <bit>
 #include <cerrno>
 #include <cstdlib>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
+#include "platform/file.h"
 #include "rdma/device_calls.h"
 
 namespace gg::rdma {
@@ -28,15 +28,10 @@ GidEntry::Kind KindOf(uint32_t gid_type) {
   }
 }
 
-// Both attributes have one bit set, in the order of the kernel's ib_port_speed and ib_port_width.
-// An Ethernet port states its speed in the same terms.
-double GbitPerSecond(const ibv_port_attr& attributes) {
-  constexpr std::array<double, 8> kLaneSpeeds = {2.5, 5, 10, 10, 14, 25, 50, 100};
-  constexpr std::array<double, 5> kLanes = {1, 4, 8, 12, 2};
-  const size_t speed = std::countr_zero(attributes.active_speed);
-  const size_t width = std::countr_zero(attributes.active_width);
-  if (speed >= kLaneSpeeds.size() || width >= kLanes.size()) return 0;
-  return kLaneSpeeds[speed] * kLanes[width];
+// 0 if `rate` does not begin with a number.
+double GbitPerSecond(absl::string_view rate) {
+  double gbit = 0;
+  return absl::SimpleAtod(rate.substr(0, rate.find(' ')), &gbit) ? gbit : 0;
 }
 
 absl::StatusOr<PortDescription> DescribePort(const VerbsTable& verbs, ibv_context* context,
@@ -50,7 +45,7 @@ absl::StatusOr<PortDescription> DescribePort(const VerbsTable& verbs, ibv_contex
       attributes.link_layer == IBV_LINK_LAYER_ETHERNET ? Link::kEthernet : Link::kInfiniBand;
   port.active = attributes.state == IBV_PORT_ACTIVE;
   port.lid = attributes.lid;
-  port.gbit_per_second = GbitPerSecond(attributes);
+  port.gbit_per_second = GbitPerSecond(verbs.port_rate(context, number));
   port.mtu_bytes = 128 << std::clamp<int>(attributes.active_mtu, IBV_MTU_256, IBV_MTU_4096);
   port.longest_message_bytes = attributes.max_msg_sz;
   if (port.link == Link::kEthernet) return port;
@@ -95,6 +90,11 @@ absl::Status DescribeGids(const VerbsTable& verbs, ibv_context* context,
 }
 
 }  // namespace
+
+std::string ReadPortRate(ibv_context* context, int port) {
+  const std::string path = absl::StrCat(context->device->ibdev_path, "/ports/", port, "/rate");
+  return platform::ReadFile(path, 1 << 16).value_or("");
+}
 
 absl::Status DescribeOpened(const VerbsTable& verbs, ibv_context* context,
                             DeviceDescription& description) {

@@ -10,6 +10,7 @@
 #include <infiniband/verbs.h>
 
 #include <functional>
+#include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -32,6 +33,10 @@ namespace gg::rdma {
 #define GG_VERBS_INLINE_FUNCTIONS(X) X(post_send) X(post_recv) X(poll_cq) X(req_notify_cq)
 // clang-format on
 
+// Returns the port's file `rate` in sysfs, such as "800 Gb/sec (4X XDR)", or "" if it is unreadable.
+// query_port cannot tell the speed, because the kernel caps its active_speed at NDR.
+std::string ReadPortRate(ibv_context* context, int port);
+
 struct VerbsTable {
   // The only one that is given nothing to know its devices by: a fake's carries that with it.
   std::function<ibv_device**(int* count)> get_device_list;
@@ -50,6 +55,8 @@ struct VerbsTable {
   // Not of libibverbs, but a fake's GIDs need fake interfaces.
   absl::StatusOr<std::vector<InterfaceAddress>> (*interface_addresses)(ibv_context* context) =
       [](ibv_context* /*context*/) { return ReadInterfaceAddresses(); };
+  // Nor is this: a fake has no sysfs.
+  decltype(&ReadPortRate) port_rate = &ReadPortRate;
 };
 
 }  // namespace gg::rdma

@@ -9,10 +9,10 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
-#include <map>
-#include <tuple>
+#include <string>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "tests/support/fake_rdma/state.h"
 
 namespace gg::rdma {
@@ -65,9 +65,11 @@ int QueryFakeDevice(ibv_context* context, ibv_device_attr* attributes) {
   return 0;
 }
 
-// The speed and width that mlx5 reports for a rate in Gbit/s: QDR 1x, EDR 1x and 4x, HDR 4x, NDR 4x.
-const std::map<double, std::pair<uint8_t, uint8_t>> kLinkCodes = {
-    {10, {4, 1}}, {25, {32, 1}}, {100, {32, 2}}, {200, {64, 2}}, {400, {128, 2}}};
+std::string FakePortRate(ibv_context* context, int number) {
+  MutexLock lock(&FabricOf(context).monitor.mu);
+  const auto& ports = static_cast<ContextObject*>(context)->owner->description.ports;
+  return absl::StrCat(ports[number - 1].gbit_per_second, " Gb/sec (4X)\n");
+}
 
 int QueryFakePort(ibv_context* context, uint8_t number, ibv_port_attr* attributes) {
   MutexLock lock(&FabricOf(context).monitor.mu);
@@ -79,9 +81,6 @@ int QueryFakePort(ibv_context* context, uint8_t number, ibv_port_attr* attribute
   attributes->active_mtu = static_cast<ibv_mtu>(__builtin_ctz(port.mtu_bytes) - 7);
   attributes->max_msg_sz = port.longest_message_bytes;
   attributes->lid = port.lid;
-  if (const auto link = kLinkCodes.find(port.gbit_per_second); link != kLinkCodes.end()) {
-    std::tie(attributes->active_speed, attributes->active_width) = link->second;
-  }
   attributes->link_layer =
       port.link == Link::kEthernet ? IBV_LINK_LAYER_ETHERNET : IBV_LINK_LAYER_INFINIBAND;
   if (static_cast<ContextObject*>(context)->owner->description.vendor == kEfaVendor) {
@@ -351,6 +350,7 @@ VerbsTable MakeFakeTable(const std::shared_ptr<FabricState>& state) {
   table.close_device = &CloseFakeDevice;
   table.query_device = &QueryFakeDevice;
   table.query_port = &QueryFakePort;
+  table.port_rate = &FakePortRate;
   table.query_pkey = &QueryFakePkey;
   table.interface_addresses = &FakeInterfaceAddresses;
   table.query_gid_table = &QueryFakeGids;

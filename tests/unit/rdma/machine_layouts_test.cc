@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <cstdio>
 #include <string>
 #include <vector>
 
@@ -10,7 +11,9 @@
 #include "absl/strings/str_join.h"
 #include "rdma/check/survey.h"
 #include "rdma/port_choice.h"
+#include "rdma/verbs_table.h"
 #include "tests/support/fake_rdma/fabric.h"
+#include "tests/support/test_files.h"
 
 namespace gg::rdma {
 namespace machine_layouts {
@@ -185,12 +188,34 @@ TEST(CloudMachine, EfaIsSkippedWithOneReason) {
   EXPECT_FALSE(SurveyOf(p5).has_rdma_device()) << "so nothing warns";
 }
 
-TEST(PortSpeed, ComesFromTheLanesThatVerbsReports) {
+TEST(PortSpeed, IsPartOfTheSurvey) {
   const Survey survey = SurveyOf(DgxH100());
   ASSERT_TRUE(survey.port.ok()) << survey.port.status();
   EXPECT_EQ(survey.port->port.link, Link::kInfiniBand);
   EXPECT_EQ(survey.port->port.gbit_per_second, 400);
   EXPECT_EQ(survey.devices.back().ports[0].gbit_per_second, 100);
+}
+
+TEST(PortSpeed, ComesFromSysfsAlsoBeyondNdr) {
+  const TestFolder sys;
+  sys.Write("xdr/ports/1/rate", "800 Gb/sec (4X XDR)\n");
+  sys.Write("sdr/ports/1/rate", "2.5 Gb/sec (1X SDR)\n");
+  const FakeFabric fabric(Machine{FakeDevice("xdr", "10.0.0.1"), FakeDevice("sdr", "10.0.0.2"),
+                                  FakeDevice("hidden", "10.0.0.3")});
+  VerbsTable verbs = *fabric.verbs();
+  verbs.port_rate = VerbsTable().port_rate;
+  int count = 0;
+  ibv_device** const list = verbs.get_device_list(&count);
+  for (ibv_device* device : absl::MakeSpan(list, count)) {
+    std::snprintf(device->ibdev_path, sizeof(device->ibdev_path), "%s",
+                  sys.In(device->name).c_str());
+  }
+  verbs.free_device_list(list);
+  const Machine found = DescribeDevices(verbs).value();
+  ASSERT_EQ(found.size(), 3);
+  EXPECT_EQ(found[0].ports.at(0).gbit_per_second, 800);
+  EXPECT_EQ(found[1].ports.at(0).gbit_per_second, 2.5);
+  EXPECT_EQ(found[2].ports.at(0).gbit_per_second, 0);
 }
 
 }  // namespace
