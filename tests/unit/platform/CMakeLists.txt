@@ -11,7 +11,7 @@ function(gg_use_nvml_on_host test)
 endfunction()
 
 gg_test(platform_test
-  SRCS allocator_test.cc denormals_test.cc end_signals_test.cc cpu_features_test.cc cpu_quota_test.cc file_test.cc host_test.cc network_test.cc nvidia_test.cc nvml_test.cc pause_meter_test.cc pci_test.cc placed_thread_test.cc placement_test.cc topology_test.cc
+  SRCS allocator_test.cc denormals_test.cc end_signals_test.cc cpu_features_test.cc cpu_quota_test.cc file_test.cc host_test.cc network_test.cc nvidia_test.cc nvml_test.cc parallel_test.cc pause_meter_test.cc pci_test.cc placed_thread_test.cc placement_test.cc spawn_test.cc topology_test.cc
   DEPS core kernels kernels/registry platform
   ABSL strings
   LABELS unit)

@@ -38,6 +38,18 @@ TEST(ModelFile, LargerFilesThanAskedForAreRefused) {
   EXPECT_THAT(status.message(), HasSubstr("ten: 10 bytes, at most 9 are read"));
 }
 
+TEST(ModelFile, AFileThatStatesNoSizeIsReadToItsEnd) {
+  ASSERT_EQ(FileBytes("/proc/self/smaps").value(), 0);
+  const std::string maps = ReadFile("/proc/self/smaps", 1 << 30).value();
+  EXPECT_GT(maps.size(), 8192);
+  EXPECT_THAT(maps, HasSubstr("[stack]"));
+  EXPECT_TRUE(absl::IsInvalidArgument(ReadFile("/proc/self/smaps", 100).status()));
+}
+
+TEST(ModelFile, NoFileLiesBelowAFile) {
+  EXPECT_TRUE(absl::IsNotFound(ReadFile("/dev/null/config", 100).status()));
+}
+
 TEST(ModelFile, RangesAreInsideTheFile) {
   ASSERT_TRUE(WriteFile(Path("ten"), "0123456789").ok());
   const auto read = [](int64_t offset, int64_t length) {
