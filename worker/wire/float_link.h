@@ -5,7 +5,7 @@
 // link's own, so that the caller's values are free when Send returns, and decoded before Done runs,
 // on the transport's thread. The buffers are used again.
 //
-// If all members can, blocks that the encoding cannot carry travel in fp32 (widening.h).
+// Blocks that the encoding cannot carry travel in fp32 (widening.h).
 //
 // The rounding of a message is drawn from (seed, tag, sender), so that it does not depend on when
 // or in which order messages are sent.

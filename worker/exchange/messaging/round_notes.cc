@@ -218,14 +218,13 @@ uint64_t RoundNotes::SentUpTo(Rank to, uint64_t done) const {
 
 // A question about round r carries r - 1.
 bool RoundNotes::AskedTooEarly(Rank from, const Words& question) const {
-  return (question[0] & ~RoundNote::kLate) == RoundNote::kQuestion && question[1] < kFirst &&
-         held_back_ && held_back_(from, question[1] + 1);
+  return question[0] == RoundNote::kQuestion && question[1] < kFirst && held_back_ &&
+         held_back_(from, question[1] + 1);
 }
 
 std::optional<RoundNote::Kind> RoundNotes::ReadLocked(Rank from, const Words& words,
                                                       bool too_early) {
-  const auto& [first, round, met_at, left_out] = words;
-  const uint64_t kind = first & ~RoundNote::kLate;
+  const auto& [kind, round, met_at, left_out] = words;
   // No worker gets that far: it would be taken for the number of a note.
   if (kind > RoundNote::kAside || std::max({round, met_at, left_out}) >= kFirst)
     return std::nullopt;

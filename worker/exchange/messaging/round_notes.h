@@ -50,8 +50,6 @@ struct RoundPlace {
 // What has come from one peer since it was looked at last.
 struct RoundNote {
   enum Kind : uint64_t { kAnswer = 0, kQuestion = 1, kAside = 2 };
-  // Ignored. Workers of earlier releases add it to the kind while they are stragglers.
-  static constexpr uint64_t kLate = 4;
   Rank from = -1;
   RoundPlace place;       // the latest
   bool question = false;  // any of them was one that has not been answered

@@ -39,7 +39,7 @@ absl::Status SignAnchors::AwaitAll(absl::Duration timeout, ExchangeStats& stats)
 }
 
 // A mean of each bit of the checksums is 0 or 1 only if all members agree.
-absl::StatusOr<SignAnchors::Comparison> SignAnchors::Compare(Checksum kind, absl::Duration timeout,
+absl::StatusOr<SignAnchors::Comparison> SignAnchors::Compare(absl::Duration timeout,
                                                              ExchangeStats& stats) {
   GG_RETURN_IF_ERROR(replica_.Digest());
   const SignBlock* const digests = replica_.answer().blocks;
@@ -50,8 +50,7 @@ absl::StatusOr<SignAnchors::Comparison> SignAnchors::Compare(Checksum kind, absl
   for (size_t piece = 0; piece < pieces.size(); ++piece) {
     uint64_t checksum = 0;
     for (size_t block = pieces[piece].begin; block < pieces[piece].end; ++block) {
-      const auto words = wire::Load<uint64_t>(digests[block].positive.data());
-      checksum += kind == Checksum::kHash ? words : static_cast<uint32_t>(words);
+      checksum += wire::Load<uint64_t>(digests[block].positive.data());
       checksum *= 0x9E3779B97F4A7C15;
       checksum ^= checksum >> 32;
       found.norm += digests[block].scale;
@@ -79,14 +78,14 @@ absl::StatusOr<double> SignAnchors::Align(absl::Duration timeout, ExchangeStats&
   const SignLayout& layout = *replica_.layout();
   Comparison found;
   if (replica_.anchor == SignReplica::Anchor::kUnset) found.apart = {layout.all()};
-  const auto reset_and_compare = [&](Checksum kind) -> absl::Status {
+  const auto reset_and_compare = [&]() -> absl::Status {
     GG_RETURN_IF_ERROR(replica_.Reset(*context_.stream, found.apart));
-    GG_ASSIGN_OR_RETURN(found, Compare(kind, timeout, stats));
+    GG_ASSIGN_OR_RETURN(found, Compare(timeout, stats));
     return absl::OkStatus();
   };
-  GG_RETURN_IF_ERROR(reset_and_compare(Checksum::kHash));
+  GG_RETURN_IF_ERROR(reset_and_compare());
   // The weights may be equal where the anchors are not, as after a merge.
-  if (!found.apart.empty()) GG_RETURN_IF_ERROR(reset_and_compare(Checksum::kHash));
+  if (!found.apart.empty()) GG_RETURN_IF_ERROR(reset_and_compare());
   if (!found.apart.empty()) {
     std::vector<Flat> parts;
     for (const BlockRange piece : found.apart) {
@@ -95,8 +94,8 @@ absl::StatusOr<double> SignAnchors::Align(absl::Duration timeout, ExchangeStats&
       });
     }
     GG_RETURN_IF_ERROR(Average(parts, found.weight, timeout, stats));
-    // Only rounding to different types can keep them apart, and all releases must agree here.
-    GG_RETURN_IF_ERROR(reset_and_compare(Checksum::kSum));
+    // Only rounding to different types can keep them apart.
+    GG_RETURN_IF_ERROR(reset_and_compare());
   }
   if (!found.apart.empty()) {
     return absl::FailedPreconditionError(

@@ -34,16 +34,13 @@ class SignAnchors {
   void Abort(const absl::Status& why) { mean_.Abort(why); }
 
  private:
-  // Differences cancel in a sum. A worker of 0.3.0 knows nothing else, and so disagrees on hashes.
-  enum class Checksum { kSum, kHash };
-
   struct Comparison {
     std::vector<BlockRange> apart;
     double norm = 0;   // of the own anchor
     float weight = 1;  // of this replica in a mean
   };
 
-  absl::StatusOr<Comparison> Compare(Checksum kind, absl::Duration timeout, ExchangeStats& stats);
+  absl::StatusOr<Comparison> Compare(absl::Duration timeout, ExchangeStats& stats);
   absl::Status RunMean(absl::Duration timeout, ExchangeStats& stats);
 
   const ExchangeContext& context_;

@@ -54,7 +54,7 @@ SignLinks::SignLinks(const ExchangeContext& context, std::shared_ptr<const SignL
 
 Tag SignLinks::TagOf(Lane lane, size_t owner, uint64_t number) const {
   uint32_t block = static_cast<uint32_t>(lane) | (lane == Lane::kNote ? 0 : kMayBeShort);
-  // Without gateways, the ranks already tell the owner, and earlier releases expect no more.
+  // Without gateways, the ranks already tell the owner.
   if (roles_.has_gateways()) block |= static_cast<uint32_t>(owner) << kSignLaneShift;
   return {Channel::kExchange, number, block};
 }

@@ -176,18 +176,6 @@ TEST_F(RoundNotesTest, TheLatestNoteWaitsForTheOneUnderWay) {
   EXPECT_EQ(notes[0].place.round, 5u);
 }
 
-TEST_F(RoundNotesTest, TheLateBitOfEarlierReleasesIsIgnored) {
-  const std::array<uint64_t, 4> note = {RoundNote::kQuestion + RoundNote::kLate, 7, 0, 0};
-  group_a_->Send(1, {Channel::kExchange, RoundNotes::kFirst, 0},
-                 ConstBytes(reinterpret_cast<const uint8_t*>(note.data()), sizeof(note)),
-                 [](const absl::Status&) {});
-  Pass();
-  const auto notes = b_->Take();
-  ASSERT_EQ(notes.size(), 1u);
-  EXPECT_EQ(notes[0].place.round, 7u);
-  EXPECT_TRUE(notes[0].question);
-}
-
 TEST_F(RoundNotesTest, NonsenseIsNotHeard) {
   constexpr uint64_t kNone = RoundNotes::kFirst;
   const std::array<std::array<uint64_t, 4>, 5> nonsense = {{
