@@ -180,7 +180,7 @@ absl::StatusOr<Json> JobsDocument(ClusterView& view, absl::string_view query) {
 Json FieldsToJson(const JobSpec& spec) {
   JobSpec defaults;
   defaults.script.command = spec.script.command;
-  if (spec.runs_script()) ApplyScriptDefaults({}, &defaults);
+  if (spec.runs_script()) ApplyScriptDefaults(&defaults);
   defaults.script.command.clear();
   std::vector<std::string> at_default;
   std::vector<std::string> unused;

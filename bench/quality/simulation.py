@@ -14,7 +14,7 @@ from torch import Tensor, nn
 from torch.func import functional_call, vmap
 from torch.nn.attention import SDPBackend, sdpa_kernel
 
-from gossipgrad._optim.adam_correction import SecondMoment, workers_to_match
+from gossipgrad._optim.adam_correction import SecondMoment
 
 Batch = tuple[Tensor, ...]
 
@@ -68,7 +68,8 @@ class Exchange:
         """The p of Adam's correction, as WorkersToMatch in core/spec/exchange/plan.h has it."""
         if self.is_fresh:
             return self.replicas
-        return workers_to_match(self.replicas, self.fragments / (4 if self.signs else self.partner_count))
+        mix_steps = self.fragments / (4 if self.signs else self.partner_count)
+        return max(1, min(self.replicas, 8 / mix_steps))
 
 
 def sources(exchange: Exchange) -> Iterator[Tensor]:

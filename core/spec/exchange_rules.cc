@@ -7,15 +7,14 @@
 #include <string>
 #include <utility>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/string_view.h"
+#include "core/spec/choices.h"
 #include "core/spec/exchange/coded.h"
 #include "core/spec/exchange/plan.h"
 #include "core/spec/exchange_use.h"
 #include "core/spec/optimizer_rules.h"
-#include "core/spec/scalar_text.h"
 #include "core/spec/schema.h"
 #include "core/spec/script_rules.h"
 #include "core/worker_id.h"
@@ -244,22 +243,23 @@ void CheckOuterOptimizer(const ExchangeSpec& exchange, std::vector<FieldError>& 
   if (PlanOf(exchange).grouped) refuse("schedule hierarchical", "another schedule");
 }
 
-void CheckTuneExcept(const ExchangeSpec& exchange, std::vector<FieldError>& out) {
-  for (const std::string& name : exchange.tune_except) {
-    if (std::ranges::count(kTunableFields, absl::string_view(name)) > 0) continue;
-    out.push_back({"spec.exchange.tune_except",
-                   absl::StrCat("may name only ", absl::StrJoin(kTunableFields, ", "), ", got ",
-                                QuotedValue(absl::CHexEscape(name))),
-                   "write a list such as [overlap, encoding]"});
-    return;
-  }
+// Templates set tune whatever the algorithm, and jobs that 0.1.0 printed have adaptive_deadline false.
+bool WarnsOfValue(const JobSpec& spec, const Field& field) {
+  return field.path != "spec.exchange.tune" && field.path != "spec.exchange.adaptive_deadline" &&
+         !HasDefault(spec, field);
 }
 
-// Whether the value alone shows that the user chose it. Templates set tune whatever the algorithm,
-// the reader fills tune_except, and printed jobs of earlier releases have adaptive_deadline false.
-bool ValueShowsChoice(const JobSpec& spec, const Field& field) {
-  return field.path != "spec.exchange.tune" && field.path != "spec.exchange.tune_except" &&
-         field.path != "spec.exchange.adaptive_deadline" && !HasDefault(spec, field);
+// Of the exchange's fields, a DDP job reads only the time for which its workers wait for each other.
+void WarnOfDdpExchange(const JobSpec& spec, const FieldPaths& written,
+                       std::vector<FieldError>& out) {
+  for (const Field& field : Fields()) {
+    const std::string path(field.path);
+    if (!path.starts_with("spec.exchange.") || path == "spec.exchange.collective_seconds") continue;
+    if (!written.contains(path) && !WarnsOfValue(spec, field)) continue;
+    out.push_back(
+        {path, "has no effect with spec.script.ddp",
+         "remove it; to keep DDP's all-reduce, set GOSSIPGRAD_DDP=off in spec.script.env"});
+  }
 }
 
 // What to do about an average that never comes: methods with a period average by that.
@@ -281,9 +281,8 @@ void WarnOfUnread(const JobSpec& spec, const FieldPaths& written, std::vector<Fi
     if (path == "spec.exchange.proportional_batches" || path == "spec.exchange.outer_optimizer")
       continue;
     const std::string why = WhyUnused(exchange, path);
-    const bool chosen =
-        ValueShowsChoice(spec, *FindField(path)) || written.contains(std::string(path));
-    if (why.empty() || !chosen) continue;
+    if (why.empty()) continue;
+    if (!written.contains(std::string(path)) && !WarnsOfValue(spec, *FindField(path))) continue;
     FieldError warning = {std::string(path), absl::StrCat("has no effect ", why), "remove it"};
     if (path == "spec.exchange.average_every") warning = NoAverage(exchange, std::move(warning));
     out.push_back(std::move(warning));
@@ -312,7 +311,7 @@ void WarnOfStreaming(const JobSpec& spec, std::vector<FieldError>& out) {
   const ExchangeSpec& exchange = spec.exchange;
   if (AlgorithmOf(exchange.algorithm).fragments != Algorithm::Fragments::kOnePerExchange) return;
   const auto tuned = [&](absl::string_view name) {
-    return IsTunable(spec) && std::ranges::count(exchange.tune_except, std::string(name)) == 0;
+    return IsTunable(spec) && !IsFixed(exchange, name);
   };
   if (exchange.fragments >= kManyFragments && exchange.encoding == "fp32" && !tuned("encoding")) {
     out.push_back(
@@ -334,8 +333,7 @@ void WarnOfStreaming(const JobSpec& spec, std::vector<FieldError>& out) {
     out.push_back(
         {"spec.exchange.tune",
          absl::StrCat("has nothing left to choose: the job fixes ", absl::StrJoin(of_gossip, ", ")),
-         "remove some of them from the job and from spec.exchange.tune_except, or set "
-         "tune to none"});
+         "remove some of them from the job, or set tune to none"});
   }
 }
 
@@ -357,7 +355,7 @@ void WarnOfGroups(const JobSpec& spec, std::vector<FieldError>& out) {
 std::vector<FieldError> ExchangeConflicts(const ExchangeSpec& exchange) {
   std::vector<FieldError> out;
   for (const auto check : {CheckPayload, CheckCoded, CheckEncoding, CheckSchedule, CheckFragments,
-                           CheckOuterOptimizer, CheckTuneExcept})
+                           CheckOuterOptimizer})
     check(exchange, out);
   return out;
 }
@@ -372,6 +370,10 @@ std::vector<FieldError> ExchangeErrors(const JobSpec& spec) {
 
 std::vector<FieldError> ExchangeWarnings(const JobSpec& spec, const FieldPaths& written) {
   std::vector<FieldError> out;
+  if (spec.script.ddp) {
+    WarnOfDdpExchange(spec, written, out);
+    return out;
+  }
   const ExchangeSpec& exchange = spec.exchange;
   WarnOfPayload(spec, out);
   WarnOfUnread(spec, written, out);

@@ -5,18 +5,12 @@
 #ifndef GOSSIPGRAD_CORE_SPEC_EXCHANGE_RULES_H_
 #define GOSSIPGRAD_CORE_SPEC_EXCHANGE_RULES_H_
 
-#include <array>
 #include <vector>
 
-#include "absl/strings/string_view.h"
 #include "core/spec/job_spec.h"
 #include "core/spec/validate.h"
 
 namespace gg {
-
-// The fields of spec.exchange that `tune` chooses, and that `tune_except` may name.
-inline constexpr std::array<absl::string_view, 6> kTunableFields = {
-    "algorithm", "overlap", "encoding", "fragments", "period", "payload"};
 
 // The job cannot work. Fields may have values that are not in the table: rules about them hold or say nothing.
 std::vector<FieldError> ExchangeErrors(const JobSpec& spec);

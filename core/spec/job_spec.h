@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -144,13 +145,14 @@ struct ExchangeSpec {
   bool proportional_batches = false;  // cocod: batches by the measured speed of the workers
   int64_t fragments = 1;              // parts of the model, of which one travels at a time
   std::string tune = "none";          // none | auto: the coordinator fits the exchange to the links
-  std::vector<std::string> tune_except = {};  // of kTunableFields
   double max_loss_gap = 0.05;  // nats above all-reduce, at most, for a setting that `tune` chooses
   std::string outer_optimizer = "none";  // none | nesterov | heavy-ball: behind each average
   double outer_learning_rate = 0.7;
   double outer_momentum = 0.9;
   int64_t group_size = 0;  // hybrid: workers that split the linear layers; 0 = by the formula
   int64_t partners = 0;    // gossip-grad: of one exchange, in turn; 0 = as in ExchangePlan
+  // The part of JobSpec::chosen that travels with this section: names of kTunableFields.
+  std::set<std::string> fixed = {};
   friend bool operator==(const ExchangeSpec&, const ExchangeSpec&) = default;
 };
 
@@ -228,15 +230,12 @@ struct ScriptSpec {
   std::string directory;  // where it runs; "" = where the worker does
   std::map<std::string, std::string> env = {};  // added to its environment
   double step_timeout_seconds = 1800;           // it counts as hung after so long without a request
-  bool use_job_seed = false;                    // train.seed takes the place of the script's seed
-  bool step_gaps = false;                       // job.steps() may skip and repeat numbers
   int64_t processes = 0;          // that each worker starts, as torchrun does; 0 = just the command
   bool ddp = false;               // an unchanged DDP program, whose process group spans the workers
   std::string archive = {};       // SHA-256 of the uploaded directory that it runs in; "" = none
   std::string mismatch = "fail";  // fail | warn | ignore
   std::string setup = {};         // a shell command that runs once on each machine; "" = none
   std::vector<std::string> secrets = {};  // names of variables whose values travel beside the spec
-  bool use_step_timeout = false;          // step_timeout_seconds also applies with `ddp`
   friend bool operator==(const ScriptSpec&, const ScriptSpec&) = default;
 };
 
@@ -252,6 +251,8 @@ struct JobSpec {
   WorkersSpec workers;
   CheckpointSpec checkpoint;
   ScriptSpec script = {};
+  // Paths of the fields that the author set. Use it through core/spec/choices.h.
+  std::set<std::string> chosen = {};
   bool runs_script() const { return !script.command.empty(); }
   friend bool operator==(const JobSpec&, const JobSpec&) = default;
 };

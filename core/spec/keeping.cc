@@ -4,6 +4,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "core/spec/choices.h"
 #include "core/spec/exchange/algorithms.h"
 
 namespace gg {
@@ -18,12 +19,12 @@ bool HasWholeReplicas(const ExchangeSpec& exchange) {
 }
 
 // Elsewhere than in an uploaded directory, its files could not be told from those of others.
-void KeepProgramsFiles(const FieldPaths& written, JobSpec* spec) {
+void KeepProgramsFiles(JobSpec* spec) {
   if (spec->script.archive.empty()) return;
-  if (spec->model.output.empty() && !written.contains("spec.model.output"))
+  if (spec->model.output.empty() && !IsChosen(*spec, "spec.model.output"))
     spec->model.output = kWrittenFilesOutput;
-  if (spec->checkpoint.folder.empty() && !written.contains("spec.checkpoint.folder") &&
-      !written.contains("spec.checkpoint.upload"))
+  if (spec->checkpoint.folder.empty() && !IsChosen(*spec, "spec.checkpoint.folder") &&
+      !IsChosen(*spec, "spec.checkpoint.upload"))
     spec->checkpoint.upload = true;
 }
 
@@ -34,27 +35,26 @@ bool IsWorkersOwnPath(absl::string_view path) {
   return absl::StartsWith(path, absl::StrCat(kWorkersOwnDirectory, "/"));
 }
 
-void ApplyKeepingDefaults(const FieldPaths& written, const std::string& directory, JobSpec* spec) {
-  if (spec->script.ddp) return KeepProgramsFiles(written, spec);
+void ApplyKeepingDefaults(const std::string& directory, JobSpec* spec) {
+  if (spec->script.ddp) return KeepProgramsFiles(spec);
   ModelSpec& model = spec->model;
-  if (model.output.empty() && !written.contains("spec.model.output")) {
+  if (model.output.empty() && !IsChosen(*spec, "spec.model.output")) {
     // Only ONNX can hold every model that has come as ONNX.
     const bool is_onnx = absl::EndsWithIgnoreCase(model.file, ".onnx");
     model.output = absl::StrCat(directory, is_onnx ? "/model.onnx" : "/model.safetensors");
   }
   CheckpointSpec& checkpoint = spec->checkpoint;
-  const bool goes_by_clock = !written.contains("spec.checkpoint.every_epochs") &&
-                             !written.contains("spec.checkpoint.every_steps") &&
+  const bool goes_by_clock = !IsChosen(*spec, "spec.checkpoint.every_epochs") &&
+                             !IsChosen(*spec, "spec.checkpoint.every_steps") &&
                              HasWholeReplicas(spec->exchange);
-  if (checkpoint.folder.empty() && !written.contains("spec.checkpoint.folder")) {
+  if (checkpoint.folder.empty() && !IsChosen(*spec, "spec.checkpoint.folder")) {
     checkpoint.folder = absl::StrCat(directory, "/checkpoints");
-    if (!written.contains("spec.checkpoint.upload"))
+    if (!IsChosen(*spec, "spec.checkpoint.upload"))
       checkpoint.upload = directory == kWorkersOwnDirectory;
     // A meeting at each epoch's end would change the result, and may cost more than the epoch.
     if (goes_by_clock) checkpoint.every_epochs = 0;
   }
-  if (goes_by_clock && !checkpoint.folder.empty() &&
-      !written.contains("spec.checkpoint.time_share"))
+  if (goes_by_clock && !checkpoint.folder.empty() && !IsChosen(*spec, "spec.checkpoint.time_share"))
     checkpoint.time_share = kDefaultTimeShare;
 }
 

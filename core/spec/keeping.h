@@ -22,10 +22,10 @@ inline constexpr char kWrittenFilesOutput[] = ".gossipgrad/files";
 // Returns whether the path is such a one, of this job or of the job that it restarts.
 bool IsWorkersOwnPath(absl::string_view path);
 
-// Gives the job an output and checkpoints in `directory`, except where `written` has those fields.
+// Gives the job an output and checkpoints in `directory`, except where it has chosen those fields.
 // What goes to kWorkersOwnDirectory is uploaded. A DDP program saves for itself, and what it
 // writes in an uploaded directory serves as both.
-void ApplyKeepingDefaults(const FieldPaths& written, const std::string& directory, JobSpec* spec);
+void ApplyKeepingDefaults(const std::string& directory, JobSpec* spec);
 
 // Takes back what that has put into kWorkersOwnDirectory, for a coordinator that keeps no files.
 void DropUploadedDefaults(JobSpec* spec);

@@ -14,6 +14,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "core/spec/choices.h"
 #include "core/spec/scalar_text.h"
 #include "core/spec/schema_table.h"
 #include "core/spec/suggest.h"
@@ -403,6 +404,7 @@ absl::Status ApplyOverride(absl::string_view assignment, JobSpec* spec, std::str
   }
   auto value = ParseScalar(*field, text);
   GG_RETURN_IF_ERROR(Annotate(value.status(), field->path));
+  SetChosen(field->path, true, spec);
   return SetField(*field, *std::move(value), spec);
 }
 

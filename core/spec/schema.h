@@ -120,7 +120,7 @@ absl::Status SetField(const Field& field, FieldValue value, JobSpec* spec);
 // "path=value" of the command line: path with or without "spec.", e.g. "train.epochs=3" or
 // "metadata.labels.team=x" (one key of a map). On success `*full_path` (may be null) is the path as the table has it.
 // kInvalidArgument (bad value or form) and kNotFound (unknown path, with a suggestion) otherwise.
-// Ranges and cross-field rules are Validate()'s.
+// The field counts as chosen (choices.h). Ranges and cross-field rules are Validate()'s.
 absl::Status ApplyOverride(absl::string_view assignment, JobSpec* spec, std::string* full_path);
 
 }  // namespace gg

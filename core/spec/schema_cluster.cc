@@ -66,7 +66,8 @@ std::vector<Field> ClusterFields() {
            "Leave lock step while the job has a straggler: no worker waits for a partner, and fast "
            "workers take over the slow one's samples. Unequal workers, or a long round trip under "
            "`tune`, also end lock step. false, `train.deterministic`, schedule hierarchical and an "
-           "outer optimizer always keep lock step."),
+           "outer optimizer always keep lock step. If a script job sets it to true, `job.steps()` "
+           "may skip and repeat numbers."),
       Int("spec.exchange.bucket_bytes", GG_REF(exchange.bucket_bytes), "bytes", From(0, 1 << 30),
           "Adjacent layers are sent together in buckets of up to this size. 0 = one bucket per "
           "layer."),
@@ -133,10 +134,6 @@ std::vector<Field> ClusterFields() {
              "you set stay as they are. Nothing is tuned "
              "with `train.deterministic`, payload gradients, schedule hierarchical or an outer "
              "optimizer. Script jobs default to auto."),
-      Words("spec.exchange.tune_except", GG_REF(exchange.tune_except),
-            "Fields that `tune` leaves alone, out of algorithm, overlap, encoding, fragments, "
-            "period and payload. "
-            "ggctl adds those that the job file or --set names."),
       Float("spec.exchange.max_loss_gap", GG_REF(exchange.max_loss_gap), "nats", From(0, 100),
             "`tune` chooses no setting that it expects to end further above all-reduce's loss "
             "than this, in a run of this length. The job's own settings, the defaults and "
@@ -178,7 +175,8 @@ std::vector<Field> ClusterFields() {
       Int("spec.train.batch_size", GG_REF(train.batch_size), "samples", From(1, 1 << 20),
           "Samples per worker per step."),
       Uint("spec.train.seed", GG_REF(train.seed),
-           "Seed for all random choices: initial weights, sample order and partners."),
+           "Seed for all random choices: initial weights, sample order and partners. If a script "
+           "job sets it, it replaces the script's own seed."),
       Int("spec.train.evaluate_every_epochs", GG_REF(train.evaluate_every_epochs), "epochs",
           From(0, 1000000), "Evaluate on the test set every N epochs. 0 = only at the end."),
       Bool("spec.train.keep_best", GG_REF(train.keep_best),
@@ -318,15 +316,6 @@ std::vector<Field> ClusterFields() {
             From(0.1, 604800),
             "The script counts as hung after this long without finishing a step. Allow for "
             "compilation and evaluation. A DDP program has no timeout unless the job sets one."),
-      Bool("spec.script.use_step_timeout", GG_REF(script.use_step_timeout),
-           "The step timeout applies to a DDP program. It is true if a job with `ddp` sets "
-           "`step_timeout_seconds`."),
-      Bool("spec.script.use_job_seed", GG_REF(script.use_job_seed),
-           "`train.seed` decides the sample order and random numbers, instead of the script's own "
-           "seed. It is true if the job sets `train.seed`."),
-      Bool("spec.script.step_gaps", GG_REF(script.step_gaps),
-           "`job.steps()` may skip and repeat numbers, so that nobody waits for a straggler. It is "
-           "true if the job sets `exchange.adaptive_deadline` to true."),
       Int("spec.script.processes", GG_REF(script.processes), "processes", From(0, 64),
           "Processes that each worker starts, with torchrun's variables. Under DDP or FSDP they "
           "are one replica. 0 = the command once, without those variables."),

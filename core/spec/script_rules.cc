@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "core/hex.h"
+#include "core/spec/choices.h"
 #include "core/spec/exchange/plan.h"
 #include "core/spec/exchange_rules.h"
 #include "core/spec/exchange_use.h"
@@ -108,9 +109,6 @@ void CheckDdp(const JobSpec& spec, std::vector<FieldError>& out) {
                           : "")});
   }
   if (OwnsDirectory(spec)) CheckDdpCheckpoints(spec, out);
-  if (AlgorithmOf(spec.exchange.algorithm).sends_signs) return;
-  out.push_back({"spec.exchange.algorithm", "must be sign-mean with spec.script.ddp",
-                 "remove it; to keep DDP's all-reduce, set GOSSIPGRAD_DDP=off in spec.script.env"});
 }
 
 void CheckScriptExchange(const ExchangeSpec& exchange, std::vector<FieldError>& out) {
@@ -272,45 +270,38 @@ bool WantsScript(const JobSpec& spec, const FieldPaths& written) {
                      [](const std::string& path) { return absl::StartsWith(path, kScriptPrefix); });
 }
 
-void ApplyScriptDefaults(const FieldPaths& written, JobSpec* spec) {
+void ApplyScriptDefaults(JobSpec* spec) {
   if (!spec->runs_script()) return;
-  if (spec->script.ddp && !written.contains("spec.exchange.algorithm"))
-    spec->exchange.algorithm =
-        std::string(std::ranges::find(Algorithms(), true, &Algorithm::sends_signs)->name);
-  // Momentum pays only with fresh weights.
-  if (!written.contains("spec.exchange.overlap") &&
-      IsUsed(spec->exchange, "spec.exchange.overlap") &&
-      spec->exchange.payload != "weights-momentum") {
-    spec->exchange.overlap = "step";
+  ExchangeSpec& exchange = spec->exchange;
+  if (spec->script.ddp) {
+    exchange.algorithm = kDdpAlgorithm;
+    SetChosen("spec.exchange.algorithm", false, spec);
   }
-  if (!written.contains("spec.exchange.tune")) spec->exchange.tune = "auto";
-  if (!written.contains("spec.workers.start_timeout_seconds"))
+  if (!IsChosen(*spec, "spec.exchange.overlap")) {
+    // Momentum pays only with fresh weights.
+    const bool is_late =
+        IsUsed(exchange, "spec.exchange.overlap") && exchange.payload != "weights-momentum";
+    exchange.overlap = is_late ? "step" : ExchangeSpec().overlap;
+  }
+  if (!IsChosen(*spec, "spec.exchange.tune")) exchange.tune = "auto";
+  if (!IsChosen(*spec, "spec.workers.start_timeout_seconds"))
     spec->workers.start_timeout_seconds = kScriptStartSeconds;
   if (!spec->script.archive.empty() && !spec->script.ddp) {
-    if (!written.contains("spec.model.output"))
-      spec->model.output = ".gossipgrad/model.safetensors";
+    if (!IsChosen(*spec, "spec.model.output")) spec->model.output = ".gossipgrad/model.safetensors";
     if (spec->checkpoint.upload && spec->checkpoint.folder.empty())
       spec->checkpoint.folder = ".gossipgrad/checkpoints";
   }
-  if (spec->script.ddp && OwnsDirectory(*spec) && !written.contains("spec.checkpoint.upload"))
+  if (spec->script.ddp && OwnsDirectory(*spec) && !IsChosen(*spec, "spec.checkpoint.upload"))
     spec->checkpoint.upload = !spec->checkpoint.folder.empty();
-  // Workers cannot tell a default from a choice, so these three record the choice.
-  if (spec->script.ddp && !written.contains("spec.script.use_step_timeout"))
-    spec->script.use_step_timeout = written.contains("spec.script.step_timeout_seconds");
-  if (!written.contains("spec.script.use_job_seed"))
-    spec->script.use_job_seed = written.contains("spec.train.seed");
-  if (!written.contains("spec.script.step_gaps")) {
-    spec->script.step_gaps =
-        written.contains("spec.exchange.adaptive_deadline") && spec->exchange.adaptive_deadline;
-  }
 }
 
 bool HasDefault(const JobSpec& spec, const Field& field) {
-  JobSpec defaults;
-  defaults.script.command = spec.script.command;
-  ApplyScriptDefaults({}, &defaults);
-  const FieldValue value = GetField(field, spec);
-  return value == DefaultValue(field) || value == GetField(field, defaults);
+  if (!spec.runs_script()) return GetField(field, spec) == DefaultValue(field);
+  JobSpec unset = spec;
+  SetField(field, DefaultValue(field), &unset).IgnoreError();
+  SetChosen(field.path, false, &unset);
+  ApplyScriptDefaults(&unset);
+  return GetField(field, spec) == GetField(field, unset);
 }
 
 std::vector<absl::string_view> ScriptAlgorithms() {

@@ -21,10 +21,13 @@ bool JobHasField(const JobSpec& spec, absl::string_view path);
 // Whether a field of spec.script is `written` or differs from its default, even without a command.
 bool WantsScript(const JobSpec& spec, const FieldPaths& written = {});
 
-// Gives a script job its own defaults in the fields that are not `written`.
-void ApplyScriptDefaults(const FieldPaths& written, JobSpec* spec);
+// The spec.exchange.algorithm of every DDP job. Its program runs that itself.
+inline constexpr char kDdpAlgorithm[] = "allreduce";
 
-// Whether the field has its default, or in a script job the value that ApplyScriptDefaults() gives.
+// Gives a script job its own defaults in the fields that are not chosen (choices.h).
+void ApplyScriptDefaults(JobSpec* spec);
+
+// Returns whether the field has the value that this job would have if it did not set it.
 bool HasDefault(const JobSpec& spec, const Field& field);
 
 // The values of spec.exchange.algorithm that scripts can use, in the order of the table.

@@ -33,8 +33,8 @@ std::vector<FieldError> Validate(const JobSpec& spec, const FieldPaths& written 
 // The part of Validate that concerns spec.exchange alone.
 std::vector<FieldError> ValidateExchange(const JobSpec& spec);
 
-// Legal, but seldom what was wanted. Of a setting without effect that has its default only who `written` it is told: a spec
-// does not say what its author wrote, the reader of a job file does.
+// Legal, but seldom what was wanted. A setting without effect that has its default gets a warning only
+// if it is `written`, that is, if the user has just typed it.
 std::vector<FieldError> Warnings(const JobSpec& spec, const FieldPaths& written = {});
 
 // "spec.train.epochs: must be ... (got 0); suggestion".

@@ -41,6 +41,7 @@ ExchangeSpec AsRead(const ExchangeSpec& exchange) {
     const Field& field = *FindField(path);
     if (!IsUsed(exchange, path)) SetField(field, DefaultValue(field), &spec).IgnoreError();
   }
+  if (spec.exchange.tune != "auto") spec.exchange.fixed.clear();
   return spec.exchange;
 }
 
@@ -122,7 +123,10 @@ absl::StatusOr<CompareItem> ParseItem(absl::string_view text) {
 absl::Status CheckDistinct(const std::vector<CompareItem>& items,
                            const std::vector<JobSpec>& specs) {
   std::vector<JobSpec> read = specs;
-  for (JobSpec& spec : read) spec.exchange = AsRead(spec.exchange);
+  for (JobSpec& spec : read) {
+    spec.exchange = AsRead(spec.exchange);
+    if (!spec.runs_script()) spec.chosen.clear();  // Only scripts act on the rest of the record.
+  }
   for (size_t i = 0; i < read.size(); ++i) {
     for (size_t k = 0; k < i; ++k) {
       if (read[k] != read[i]) continue;

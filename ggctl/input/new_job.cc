@@ -171,7 +171,7 @@ absl::StatusOr<NewJob> MakeScriptJob(const NewJobWish& wish) {
   spec.script.directory = fs::current_path(ignored).string();
   spec.workers.min = wish.workers.value_or(1);
   spec.workers.max = wish.workers.value_or(4);
-  ApplyScriptDefaults({}, &spec);
+  ApplyScriptDefaults(&spec);
   return job;
 }
 

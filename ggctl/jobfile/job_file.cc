@@ -12,15 +12,15 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
+#include "core/spec/choices.h"
 #include "core/spec/data_paths.h"
-#include "core/spec/exchange_rules.h"
-#include "core/spec/exchange_use.h"
 #include "core/spec/keeping.h"
 #include "core/spec/schema.h"
 #include "core/spec/script_rules.h"
 #include "core/spec/suggest.h"
 #include "core/spec/validate.h"
 #include "core/status.h"
+#include "ggctl/jobfile/choice_keys.h"
 #include "ggctl/jobfile/field_value.h"
 #include "ggctl/jobfile/folded_command.h"
 #include "ggctl/jobfile/text.h"
@@ -30,7 +30,6 @@ namespace gg {
 namespace {
 
 constexpr absl::string_view kBom = "\xEF\xBB\xBF";
-constexpr char kOverlapPath[] = "spec.exchange.overlap";
 constexpr std::pair<const char*, const char*> kConstants[] = {{"apiVersion", kApiVersion},
                                                               {"kind", kJobKind}};
 
@@ -94,18 +93,11 @@ bool IsExtensionKey(absl::string_view key) {
   return absl::StartsWithIgnoreCase(key, "x-") || absl::StartsWith(key, ".");
 }
 
-// Whether jobs that earlier releases printed may lack the field.
-bool IsLaterAddition(absl::string_view path) {
-  return absl::StartsWith(path, "spec.data.") || absl::StartsWith(path, "spec.exchange.tune") ||
-         absl::StartsWith(path, "spec.exchange.outer_") || path == "spec.exchange.fragments" ||
-         path == "spec.exchange.partners" || path == "spec.exchange.max_loss_gap" ||
-         absl::EndsWith(path, ".upload") || path == "spec.checkpoint.wait_seconds" ||
-         path == "spec.checkpoint.resume_job" || path == "spec.script.archive" ||
-         path == "spec.script.mismatch" || path == "spec.script.setup" ||
-         path == "spec.script.secrets" || path == "spec.workers.max_seconds" ||
-         path == "spec.workers.dedicated" || path == "spec.checkpoint.save_wait_seconds" ||
-         path == "spec.script.use_step_timeout" || path == "spec.checkpoint.time_share";
-}
+// Jobs that releases up to 0.6.0 printed lack spec.chosen. They have all of these, which no one
+// algorithm reads together.
+constexpr const char* kPrintedFields[] = {
+    "spec.exchange.elastic_beta", "spec.exchange.graph_file", "spec.exchange.proportional_batches",
+    "spec.exchange.push_probability", "spec.exchange.topk_share"};
 
 class Reader {
  public:
@@ -115,25 +107,22 @@ class Reader {
 
   JobFile Run() {
     if (input_.has_text && (!CheckText() || !ReadRoot())) return Finish();
-    // A printed job has the general default here if its algorithm has no overlap: that is no choice
-    // for an algorithm that an option puts in its place.
-    const ExchangeSpec& exchange = file_.spec.exchange;
-    const bool idle_overlap =
-        !IsUsed(exchange, kOverlapPath) && exchange.overlap == ExchangeSpec().overlap;
+    if (IsPrinted()) {
+      ChooseChangedFields(&file_.spec);
+    } else {
+      for (const auto& [path, place] : places_) SetChosen(path, true, &file_.spec);
+    }
     if (!input_.command.empty()) {
       file_.spec.script.command = input_.command;
       Overridden("spec.script.command", "the command after --");
     }
     for (const Override& override_ : input_.overrides) Apply(override_);
-    FieldPaths given = Given();
-    if (idle_overlap && !overridden_.contains(kOverlapPath)) given.erase(kOverlapPath);
+    ApplyChoiceKeys();
     // Without a command, a script's defaults would be missing, and cause further errors.
     if (failed_.contains("spec.script.command")) file_.spec.script.command = {"invalid"};
-    KeepChosenStepTimeout(given);
-    ApplyScriptDefaults(given, &file_.spec);
-    if (!input_.keeps_in.empty())
-      ApplyKeepingDefaults(IsPrinted() ? Written() : given, input_.keeps_in, &file_.spec);
-    PinChosenFields();
+    ApplyScriptDefaults(&file_.spec);
+    if (!input_.keeps_in.empty()) ApplyKeepingDefaults(input_.keeps_in, &file_.spec);
+    ChooseChangedFields(&file_.spec);  // so that it reads back as an equal spec
     InferChannels();
     CheckMeaning();
     return Finish();
@@ -202,7 +191,9 @@ class Reader {
         continue;
       }
       if (section.empty() && IsExtensionKey(key.text)) continue;
-      const std::string path = CanonicalPath(Join(section, key.text));
+      std::string path = CanonicalPath(Join(section, key.text));
+      if (const ChoiceKey* const choice = FindChoiceKey(path))
+        path = std::string(choice->field.path);
       const auto [first, is_new] = keys_.emplace(path, key.position);
       if (!is_new) {
         Add(key.position, path, absl::StrCat("given twice, first in line ", first->second.line),
@@ -230,7 +221,8 @@ class Reader {
       }
       return;
     }
-    const Field* field = FindField(path);
+    const ChoiceKey* const choice = FindChoiceKey(path);
+    const Field* field = choice != nullptr ? &choice->field : FindField(path);
     if (field == nullptr) {
       AddUnknown(section, key, path);
       return;
@@ -283,6 +275,10 @@ class Reader {
       Add(problem.position, field.path, std::move(problem.message), std::move(problem.suggestion));
     }
     if (!read.value.has_value()) return;
+    if (const ChoiceKey* const choice = FindChoiceKey(field.path)) {
+      choice_values_[choice] = *std::move(read.value);
+      return;
+    }
     absl::Status set = SetField(field, *std::move(read.value), &file_.spec);
     if (set.ok()) set = ResolvePath(field.path, input_.folder);
     if (!set.ok()) Add(node.position, field.path, std::string(set.message()), "");
@@ -342,6 +338,14 @@ class Reader {
     const absl::StatusOr<std::string> expanded = IsForWorkersShell(CanonicalPath(key))
                                                      ? std::string(rest)
                                                      : ExpandVariables(rest, input_.variables);
+    const ChoiceKey* choice = FindChoiceKey(key);
+    if (choice == nullptr) choice = FindChoiceKey(Join("spec", key));
+    if (choice != nullptr && !rest.empty() && expanded.ok()) {
+      *path = std::string(choice->field.path);
+      absl::StatusOr<FieldValue> value = ParseScalar(choice->field, expanded->substr(1));
+      if (value.ok()) choice_values_[choice] = *value;
+      return Annotate(value.status(), *path);
+    }
     const absl::Status applied =
         ApplyOverride(absl::StrCat(key, expanded.value_or(std::string(rest))), &file_.spec, path);
     if (!expanded.ok() && !path->empty()) return Annotate(expanded.status(), *path);
@@ -373,35 +377,13 @@ class Reader {
     file_.errors.push_back(std::move(problem));
   }
 
-  // A DDP program has a step timeout only if the user chose one. A printed job's default is no
-  // choice, and its use_step_timeout must not cancel a timeout that an option sets.
-  void KeepChosenStepTimeout(FieldPaths& given) const {
-    constexpr char kTimeoutPath[] = "spec.script.step_timeout_seconds";
-    constexpr char kUsePath[] = "spec.script.use_step_timeout";
-    if (overridden_.contains(kTimeoutPath)) {
-      if (!overridden_.contains(kUsePath)) given.erase(kUsePath);
-    } else if (IsPrinted() && HasDefault(file_.spec, *FindField(kTimeoutPath))) {
-      given.erase(kTimeoutPath);
-    }
-  }
-
-  // The coordinator sees only values, so tune_except tells it which of them the user chose. A printed
-  // job names every field: there a default is no choice, and another value is one.
-  void PinChosenFields() {
-    ExchangeSpec& exchange = file_.spec.exchange;
-    if (exchange.tune != "auto") return;
-    const bool printed = IsPrinted();
-    for (const absl::string_view leaf : kTunableFields) {
-      const std::string name(leaf), path = Join("spec.exchange", leaf);
-      // No algorithm but the default is ever replaced.
-      if (leaf == "algorithm" && exchange.algorithm != ExchangeSpec().algorithm) continue;
-      // Any other payload shows by its value that it was chosen.
-      if (leaf == "payload" && exchange.payload != ExchangeSpec().payload) continue;
-      const bool chosen =
-          overridden_.contains(path) ||
-          (printed ? !HasDefault(file_.spec, *FindField(path)) : places_.contains(path));
-      if (chosen && std::ranges::count(exchange.tune_except, name) == 0)
-        exchange.tune_except.push_back(name);
+  void ApplyChoiceKeys() {
+    for (const auto& [key, value] : choice_values_) {
+      const std::string path(key->field.path);
+      // An option that sets a field wins over the file's switch for it.
+      if (overridden_.contains(std::string(key->target)) && !overridden_.contains(path)) continue;
+      if (const absl::Status status = ApplyChoiceKey(*key, value, &file_.spec); !status.ok())
+        file_.errors.push_back(Place({path, std::string(status.message()), ""}, Severity::kError));
     }
   }
 
@@ -443,12 +425,10 @@ class Reader {
     return given;
   }
 
-  // Whether the file has every field, as `validate -o yaml` prints it.
+  // Whether ggctl has printed the file. It then names fields that nobody has set.
   bool IsPrinted() const {
-    return std::all_of(Fields().begin(), Fields().end(), [&](const Field& field) {
-      return IsLaterAddition(field.path) || !JobHasField(file_.spec, field.path) ||
-             places_.contains(std::string(field.path));
-    });
+    const auto is_named = [&](const char* path) { return places_.contains(path); };
+    return is_named("spec.chosen") || std::ranges::all_of(kPrintedFields, is_named);
   }
 
   // The fields that somebody chose to write. Those of a file are there for its own method, not for one that an option puts in
@@ -536,7 +516,8 @@ class Reader {
   std::map<std::string, Position> keys_;    // of each key, by path
   std::map<std::string, Position> places_;  // of each key or value that the file has, by path
   std::map<std::string, std::string> overridden_;  // path to the option that set it
-  std::set<std::string> failed_;                   // paths that already have an error
+  std::map<const ChoiceKey*, FieldValue> choice_values_;
+  std::set<std::string> failed_;  // paths that already have an error
 };
 
 }  // namespace

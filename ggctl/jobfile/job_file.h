@@ -7,7 +7,7 @@
 //   spec: {...}                       every field and spelling: docs/job-file.md
 // A relative path (spec.data.path, spec.model.file and others) counts from the folder of the job file; one
 // given by --set from the current folder. A setting that the method does not read is warned of where it was written, its default
-// too. With exchange.tune auto, the tunable fields that were written are added to exchange.tune_except.
+// too. The spec records which fields were set (core/spec/choices.h).
 // Thread-safety: pure functions; LoadJobFile reads a file.
 #ifndef GOSSIPGRAD_GGCTL_JOBFILE_JOB_FILE_H_
 #define GOSSIPGRAD_GGCTL_JOBFILE_JOB_FILE_H_

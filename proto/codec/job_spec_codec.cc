@@ -3,6 +3,10 @@
 
 #include <map>
 #include <string>
+#include <utility>
+
+#include "core/spec/choices.h"
+#include "core/spec/script_rules.h"
 
 namespace gg {
 namespace {
@@ -81,7 +85,6 @@ namespace v1 = gossipgrad::v1;
   X(asynchronous)                \
   X(fragments)                   \
   X(tune)                        \
-  L(tune_except)                 \
   X(outer_optimizer)             \
   X(outer_learning_rate)         \
   X(outer_momentum)              \
@@ -114,8 +117,7 @@ namespace v1 = gossipgrad::v1;
   L(command)                   \
   X(directory)                 \
   X(step_timeout_seconds)      \
-  X(use_job_seed)              \
-  X(step_gaps) X(processes) X(ddp) X(archive) X(mismatch) X(setup) L(secrets) X(use_step_timeout)
+  X(processes) X(ddp) X(archive) X(mismatch) X(setup) L(secrets)
 
 #define GG_WRITE_ONE(field) to->set_##field(from.field);
 #define GG_WRITE_LIST(field) to->mutable_##field()->Assign(from.field.begin(), from.field.end());
@@ -201,6 +203,7 @@ v1::JobSpec ToProto(const JobSpec& spec) {
     Write(spec.script, proto.mutable_script());
     WriteMap(spec.script.env, proto.mutable_script()->mutable_env());
   }
+  for (std::string& path : ChosenFields(spec)) proto.add_chosen(std::move(path));
   return proto;
 }
 
@@ -222,7 +225,29 @@ JobSpec FromProto(const v1::JobSpec& proto) {
   Read(proto.checkpoint(), &spec.checkpoint);
   Read(proto.script(), &spec.script);
   spec.script.env = ReadMap(proto.script().env());
+  for (const std::string& path : proto.chosen()) SetChosen("spec." + path, true, &spec);
   return spec;
+}
+
+v1::JobSpec UpgradeStoredSpec(const v1::JobSpec& stored) {
+  constexpr char kTimeout[] = "spec.script.step_timeout_seconds";
+  JobSpec spec = FromProto(stored);
+  const v1::ScriptSpec& script = stored.script();
+  if (script.use_job_seed()) SetChosen("spec.train.seed", true, &spec);
+  if (script.step_gaps()) SetChosen("spec.exchange.adaptive_deadline", true, &spec);
+  if (script.use_step_timeout()) SetChosen(kTimeout, true, &spec);
+  if (spec.script.ddp) {
+    spec.exchange.algorithm = kDdpAlgorithm;
+    if (!IsChosen(spec, kTimeout))
+      spec.script.step_timeout_seconds = ScriptSpec().step_timeout_seconds;
+  }
+  // The tuner was free to replace any overlap that the job did not list.
+  const bool has_fixed_overlap = IsChosen(spec, "spec.exchange.overlap");
+  ChooseChangedFields(&spec);
+  if (spec.exchange.tune == "auto") SetChosen("spec.exchange.overlap", has_fixed_overlap, &spec);
+  for (const std::string& name : stored.exchange().tune_except())
+    SetChosen("spec.exchange." + name, true, &spec);
+  return ToProto(spec);
 }
 
 v1::ExchangeTuning ToProto(const ExchangeTuning& tuning) {

@@ -16,6 +16,10 @@ namespace gg {
 gossipgrad::v1::JobSpec ToProto(const JobSpec& spec);
 JobSpec FromProto(const gossipgrad::v1::JobSpec& proto);
 
+// Returns a spec that a release up to 0.6.0 has stored, with the same meaning. It gains the record
+// of chosen fields (core/spec/choices.h), and loses the four fields that stood for it. Idempotent.
+gossipgrad::v1::JobSpec UpgradeStoredSpec(const gossipgrad::v1::JobSpec& stored);
+
 gossipgrad::v1::ExchangeTuning ToProto(const ExchangeTuning& tuning);
 ExchangeTuning FromProto(const gossipgrad::v1::ExchangeTuning& proto);
 

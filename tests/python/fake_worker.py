@@ -49,12 +49,12 @@ class Worker:
     """
 
     def __init__(
-        self, rank=0, size=1, sync="none", group=None, on=None, start=(0, 0), view=0, version=4, mix_steps=0, **hello
+        self, rank=0, size=1, sync="none", group=None, on=None, start=(0, 0), view=0, version=4, matched=1, **hello
     ):
         self.rank, self.size, self.sync, self.group, self.view = rank, size, sync, group, view
         self.on = on or {}
         self.epoch, self.step = start
-        self.version, self.mix_steps, self.hello = version, mix_steps, hello
+        self.version, self.matched, self.hello = version, matched, hello
         self.requests, self.unread = [], []
         self.deal = False
         self.update_answer = "ok"
@@ -265,7 +265,7 @@ class Worker:
         if self.sync == "none":
             self._mix(self.weights)
         keys, blob = {"steps_per_epoch": self.per_epoch, "total_steps": self.total}, b""
-        keys.update(batch_size=self.plan.get("batch_size", 1), mix_steps=self.mix_steps)
+        keys.update(batch_size=self.plan.get("batch_size", 1), unmixed_workers=self.matched)
         if self.unread and self.deal:
             count = -(-len(self.unread) // self.size) * self.size
             mine = (self.unread * self.size)[self.rank : count : self.size]

@@ -298,7 +298,7 @@ def test_without_its_correction_adam_is_torchs():
             optimizer.step()
         return model.weight.detach().clone()
 
-    with Worker(size=4, mix_steps=1) as corrected, Worker(size=4, mix_steps=1) as plain:
+    with Worker(size=4, matched=4) as corrected, Worker(size=4, matched=4) as plain:
         assert trained(plain, adam_correction=False).equal(trained(gossipgrad))
         assert not trained(corrected).equal(trained(gossipgrad))
 

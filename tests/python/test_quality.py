@@ -10,7 +10,7 @@ from safetensors.torch import load_file
 from script_cluster import ROOT
 from test_cluster import local_run
 
-from gossipgrad._optim.adam_correction import SecondMoment, workers_to_match
+from gossipgrad._optim.adam_correction import SecondMoment
 
 sys.path += [str(ROOT / "bench/quality"), str(ROOT / "tests/python/scripts")]
 import simulated
@@ -153,13 +153,12 @@ def test_the_state_is_in_ddps_unit_and_that_of_earlier_releases_is_converted():
         assert moves(weight, resumed, torch.ones(3)) == pytest.approx(1, abs=0.01)
 
 
-def test_other_optimizers_and_seldom_mixing_are_left_alone():
+def test_other_optimizers_are_left_alone():
     def corrected(kind):
         gradients = torch.tensor([1.0, -1.0] * 5)
         return not moves(*adam(16, kind), gradients).equal(moves(*adam(1, kind), gradients))
 
     assert corrected(torch.optim.Adam) and not corrected(torch.optim.Adamax)
-    assert [workers_to_match(16, steps) for steps in (0, 1, 4, 64)] == [1, 8, 2, 1]
     assert not corrected(type("Plain", (torch.optim.AdamW,), {}))
 
 

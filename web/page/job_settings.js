@@ -46,7 +46,8 @@ export class Settings {
 
   /** Takes a job's document that was requested with `fields=1`. */
   update({spec, fields: {at_default: atDefault = [], unused = []} = {}}) {
-    const settings = Object.entries(spec).flatMap(([section, fields]) => settingsOf(section, fields));
+    const sections = Object.entries(spec).filter(([section]) => section !== 'chosen');
+    const settings = sections.flatMap(([section, fields]) => settingsOf(section, fields));
     const defaults = settings.filter(({path}) => atDefault.includes(path) && !unused.includes(path));
     drawSettings(this.changed, settings.filter(({path}) => !atDefault.includes(path)));
     drawSettings(this.defaults, defaults);

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
+#include "core/spec/choices.h"
 #include "platform/pause.h"
 #include "worker/ddp/ddp_reports.h"
 #include "worker/script/process/hung_script.h"
@@ -48,7 +49,7 @@ absl::Status StallWatch::Check(const ScriptProcess& process) {
   const absl::Duration timeout =
       absl::Seconds(job_.spec.script.step_timeout_seconds +
                     (steps_ == 0 ? job_.spec.workers.start_timeout_seconds : 0));
-  if (job_.spec.script.use_step_timeout && silence >= timeout) {
+  if (IsChosen(job_.spec, "spec.script.step_timeout_seconds") && silence >= timeout) {
     Report(process, silence, Level::kWarned);
     return absl::ResourceExhaustedError(absl::StrCat(
         "the program has not finished a step within ", absl::FormatDuration(timeout),
@@ -67,7 +68,7 @@ absl::Status StallWatch::Check(const ScriptProcess& process) {
 void StallWatch::Report(const ScriptProcess& process, absl::Duration silence, Level level) {
   std::string text =
       absl::StrCat("no step for ", absl::FormatDuration(absl::Trunc(silence, absl::Seconds(1))));
-  if (!job_.spec.script.use_step_timeout)
+  if (!IsChosen(job_.spec, "spec.script.step_timeout_seconds"))
     text += " (spec.script.step_timeout_seconds would restart a program that hangs)";
   const std::vector<pid_t> frozen = FrozenProcesses(process.supervisor_pid());
   if (!frozen.empty())

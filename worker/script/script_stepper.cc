@@ -10,6 +10,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "core/spec/averages.h"
+#include "core/spec/choices.h"
 #include "core/spec/exchange/coded.h"
 #include "core/spec/exchange/plan.h"
 #include "core/status.h"
@@ -249,7 +250,8 @@ class ScriptStepper final : public Stepper {
                        "for the same quality: ",
                        shared_.declared.momentum_obstacle));
     }
-    if (shared_.declared.steps > 0 && !shared_.declared.gaps && !view_.spec.script.step_gaps) {
+    if (shared_.declared.steps > 0 && !shared_.declared.gaps &&
+        !IsChosen(view_.spec, "spec.exchange.adaptive_deadline")) {
       collectives_.AskForLockStep(
           "job.steps() gives every worker each number, so the job stays in lock step and waits for "
           "stragglers; job.rounds(), or job.steps(n, gaps=True) with job.every(), avoids the wait");
@@ -380,7 +382,7 @@ class ScriptStepper final : public Stepper {
              {"size", view_.size},
              {"view", view_.number},
              {"no_wait", shared_.no_wait()},
-             {"mix_steps", view_.exchange.mix_steps},
+             {"unmixed_workers", WorkersToMatch(view_.exchange.mix_steps, view_.size)},
              {"matched_workers", WorkersToMatch(view_.exchange, view_.size)},
              {"mixes", shared_.mixing != nullptr},
              {"signs", sends_signs()},

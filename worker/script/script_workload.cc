@@ -13,6 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "core/rng.h"
+#include "core/spec/choices.h"
 #include "core/spec/exchange/coded.h"
 #include "core/spec/exchange/plan.h"
 #include "core/spec/limits.h"
@@ -60,8 +61,7 @@ class ScriptWorkload final : public Workload {
     GG_RETURN_IF_ERROR(session_.Greet(
         {{"job", spec.name},
          {"seed", spec.train.seed},
-         // A job that an earlier release has stored says so only by its value.
-         {"use_seed", spec.script.use_job_seed || spec.train.seed != TrainSpec().seed},
+         {"use_seed", IsChosen(spec, "spec.train.seed")},
          {"rank", options_.rank},
          {"size", options_.size},
          // The size that rounds are planned for, which a joining worker must know too.

@@ -128,22 +128,27 @@ ExchangePlan OutOfLockStep(ExchangePlan plan, const std::vector<int64_t>& shares
   return plan;
 }
 
-double WorkersToMatch(const ExchangePlan& plan, int64_t workers) {
+double WorkersToMatch(double mix_steps, int64_t workers) {
   constexpr double kMaxDrift = 8;  // workers times mix_steps, beyond which larger steps do harm
+  if (mix_steps <= 0) return 1;
+  return std::min(std::max(kMaxDrift / mix_steps, 1.0), static_cast<double>(workers));
+}
+
+double WorkersToMatch(const ExchangePlan& plan, int64_t workers) {
   if (plan.fresh_workers > 0) return static_cast<double>(plan.fresh_workers);
-  if (plan.mix_steps <= 0) return 1;
+  const double unmixed = WorkersToMatch(plan.mix_steps, workers);
+  if (plan.mix_steps <= 0 || plan.payload != Payload::kWeightsAndMomentum) return unmixed;
   // A partner's first moment may be large where the own second moment is zero. Only a correction
   // keeps the step bounded there.
-  const double least = plan.payload == Payload::kWeightsAndMomentum ? 2 : 1;
-  return std::min(std::max(kMaxDrift / plan.mix_steps, least), static_cast<double>(workers));
+  return std::min(std::max(unmixed, 2.0), static_cast<double>(workers));
 }
 
 bool IsFixed(const ExchangeSpec& exchange, absl::string_view field) {
-  return std::ranges::count(exchange.tune_except, field) > 0;
+  return exchange.fixed.contains(std::string(field));
 }
 
 bool FixesOnlyPayload(const ExchangeSpec& exchange) {
-  return std::ranges::count(exchange.tune_except, "payload") == std::ssize(exchange.tune_except);
+  return exchange.fixed.count("payload") == exchange.fixed.size();
 }
 
 JobSpec Tuned(JobSpec spec, const ExchangeTuning& tuning) {

@@ -70,6 +70,8 @@ ExchangePlan OutOfLockStep(ExchangePlan plan, const std::vector<int64_t>& shares
 
 // The number of workers whose all-reduce Adam matches in step size (docs/design.md#adam).
 double WorkersToMatch(const ExchangePlan& plan, int64_t workers);
+// The same for an Adam whose moments are not mixed. `mix_steps` is the plan's.
+double WorkersToMatch(double mix_steps, int64_t workers);
 
 // Whether `tune` must leave this one of kTunableFields alone.
 bool IsFixed(const ExchangeSpec& exchange, absl::string_view field);

@@ -13,6 +13,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "core/spec/choices.h"
 #include "core/spec/data_paths.h"
 #include "core/spec/schema.h"
 #include "core/spec/script_rules.h"
@@ -76,6 +77,17 @@ std::vector<DiffLine> SettingsOf(const std::vector<v1::Job>& jobs) {
     }
     lines.push_back(std::move(line));
   }
+  // An equal value means something else in a job that has set it.
+  DiffLine chosen{"spec.chosen", {}};
+  for (const v1::Job& job : jobs) {
+    std::vector<std::string> paths = ChosenFields(FromProto(job.spec()));
+    std::erase_if(paths, [&](const std::string& path) {
+      return std::ranges::contains(lines, "spec." + path, &DiffLine::field);
+    });
+    chosen.values.emplace_back(paths);
+  }
+  if (std::ranges::count(chosen.values, chosen.values.front()) < std::ssize(jobs))
+    lines.push_back(std::move(chosen));
   return lines;
 }
 

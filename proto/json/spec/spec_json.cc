@@ -9,6 +9,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
+#include "core/spec/choices.h"
 #include "core/spec/script_rules.h"
 #include "proto/json/spec/api_version.h"
 
@@ -39,11 +40,7 @@ bool IsIdleDdpField(const JobSpec& spec, const Field& field) {
   const auto begins_path = [&](absl::string_view prefix) {
     return absl::StartsWith(field.path, prefix);
   };
-  if (!spec.script.ddp || std::ranges::none_of(kPrefixes, begins_path)) return false;
-  JobSpec defaults;
-  defaults.script = spec.script;
-  ApplyScriptDefaults({}, &defaults);
-  return GetField(field, spec) == GetField(field, defaults);
+  return spec.script.ddp && std::ranges::any_of(kPrefixes, begins_path) && HasDefault(spec, field);
 }
 
 Json WithoutIdleDdpFields(const JobSpec& spec, Json document) {
@@ -62,6 +59,7 @@ Json WithoutIdleDdpFields(const JobSpec& spec, Json document) {
 Json JobFileJson(const JobSpec& spec) {
   Json root = {{"apiVersion", kApiVersion}, {"kind", kJobKind}};
   root.update(SpecToJson(spec));
+  root["spec"]["chosen"] = ChosenFields(spec);
   return root;
 }
 

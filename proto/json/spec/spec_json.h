@@ -16,7 +16,7 @@ namespace gg {
 // (core/spec/script_rules.h), defaults too, in the order of the table.
 nlohmann::ordered_json SpecToJson(const JobSpec& spec);
 
-// The same with apiVersion and kind: a job file that reads back as an equal spec.
+// The same with apiVersion, kind and spec.chosen: a job file that reads back as an equal spec.
 nlohmann::ordered_json JobFileJson(const JobSpec& spec);
 
 // Returns whether views for people skip the field: a DDP job has it only as a default that says

@@ -19,8 +19,6 @@ from .hooks import eager, register_first_post_hook
 
 # In the parameter groups of earlier releases, whose stored second moments are so many times DDP's.
 _SCALE = "gossipgrad_moment_scale"
-# Replicas drift apart with p times the steps between two exchanges of a weight. Beyond this, a larger p does harm.
-_MAX_DRIFT = 8
 _SECOND_MOMENTS = ("exp_avg_sq", "max_exp_avg_sq")
 _FILLED_WORKERS = 32  # A first moment counts as filled once it allows so many, or all that are to be matched.
 # The factor in a step that a fused optimizer skips after an overflow. What is added to moments this large is rounded
@@ -32,14 +30,6 @@ _CORRECTED = (*ADAMS, torch.optim.RAdam)
 # smoothing.py therefore spreads its gradients as for so many workers, and the correction makes up for the rest.
 NADAM_SMOOTHED_WORKERS = 4
 _MIN_RADAM_LENGTH = 5  # RAdam divides by its second moment only once that averages more steps.
-
-
-def workers_to_match(workers: int, mix_steps: float) -> float:
-    """`mix_steps` lie between two exchanges of a weight; 0 if the algorithm is no gossip of weights.
-
-    This is for an optimizer whose momentum is not mixed. The worker has the same rule, and the rest of it.
-    """
-    return max(1, min(workers, _MAX_DRIFT / mix_steps)) if mix_steps else 1
 
 
 def corrects(optimizer: torch.optim.Optimizer, group: dict[str, Any]) -> bool:

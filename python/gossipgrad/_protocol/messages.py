@@ -158,8 +158,8 @@ class Message(Hello, total=False):
     within: list[int]
     no_wait: bool
     bucket: int
-    mix_steps: float
     matched_workers: float
+    unmixed_workers: float
     mixes: bool
     fresh: bool
     signs: bool

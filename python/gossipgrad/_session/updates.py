@@ -10,7 +10,7 @@ import torch
 
 from .._base.errors import UsageError, Warn
 from .._exchange.gradients import Gradients
-from .._optim.adam_correction import SecondMoment, workers_to_match
+from .._optim.adam_correction import SecondMoment
 from .._optim.later import innermost
 from .._optim.momentum import Mixed, Momentum
 from .._optim.rare_rows import RareRows
@@ -69,7 +69,7 @@ class Updates:
             self._unwatched.pop().register_step_pre_hook(compiler.disable(self._before_optimizer))
 
     def begin_step(self, keys: Message) -> None:
-        unmixed = workers_to_match(keys["size"], keys.get("mix_steps", 0))
+        unmixed = keys.get("unmixed_workers", 1)
         is_fresh = keys.get("fresh", False)
         matched = keys.get("matched_workers", unmixed)
         for correction, mixed in self._corrections.items() if self._corrects else ():

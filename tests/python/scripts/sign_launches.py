@@ -133,7 +133,7 @@ self_test.set_result("" if sys.argv[1] == "fused" else "Triton is missing")
 sign_self_test.start = lambda _: self_test
 pretend_cuda()
 steps = int(sys.argv[2])
-with Count(), SignWorker(size=2, mix_steps=0.25) as worker:
+with Count(), SignWorker(size=2, matched=2) as worker:
     train()
     alone = counts.copy()
     for step in worker.join(model, optimizer).steps(steps + 9, epochs=1):

@@ -32,7 +32,7 @@ v1::Job DdpJob() {
   spec.name = "run";
   spec.script.command = {"python", "train.py"};
   spec.script.ddp = true;
-  ApplyScriptDefaults({}, &spec);
+  ApplyScriptDefaults(&spec);
   *job.mutable_spec() = ToProto(spec);
   v1::JobProgress& progress = *job.mutable_progress();
   progress.set_total_steps(0);

@@ -120,7 +120,7 @@ TEST_F(TuningTest, SignsReplaceNothingThatTheJobHasSet) {
   chosen[1].average_every = 50;
   chosen[2].encoding = "int8";
   chosen[3].fragments = 2;
-  chosen[4].tune_except = {"algorithm"};
+  chosen[4].fixed = {"algorithm"};
   chosen[5].partners = 2;
   for (const ExchangeSpec& exchange : chosen) {
     spec_.exchange = exchange;
@@ -242,7 +242,7 @@ TEST_F(TuningTest, AStragglerKeepsTheLinkSettings) {
 
 TEST_F(TuningTest, FixedFieldsAreLeftAlone) {
   SetLink(200);
-  spec_.exchange.tune_except = {"fragments", "overlap"};
+  spec_.exchange.fixed = {"fragments", "overlap"};
   spec_.exchange.encoding = "fp16";
   EXPECT_EQ(FitToLink(spec_, link_), (ViewTuning{{.period = 3}}));
   spec_.exchange = ExchangeSpec();
@@ -256,7 +256,7 @@ TEST_F(TuningTest, FixedFieldsAreLeftAlone) {
 TEST_F(TuningTest, OnlyALongRunGivesUpItsPartnersOnAGoodLink) {
   spec_.exchange.tune = "auto";
   spec_.exchange.overlap = "step";
-  spec_.exchange.tune_except = {"encoding"};
+  spec_.exchange.fixed = {"encoding"};
   SetLink(4000);
   link_.workers = 16;
   EXPECT_EQ(FitToLink(spec_, link_), (ViewTuning{{.partners = 1}}));
@@ -431,7 +431,7 @@ TEST_F(TuningTest, FreshPartnersHideAllButTheUpdate) {
 
 TEST_F(TuningTest, NoLinkMakesAScriptGiveUpItsResult) {
   spec_.script.command = {"python", "train.py"};
-  ApplyScriptDefaults({}, &spec_);
+  ApplyScriptDefaults(&spec_);
   int withheld_count = 0, rounded_count = 0;
   const auto check = [&] {
     const ViewTuning fit = FitToLink(spec_, link_);
@@ -472,7 +472,7 @@ TEST_F(TuningTest, NoLinkMakesAScriptGiveUpItsResult) {
 
 TEST_F(TuningTest, AScriptThatFindsRareRowsReturnsToFreshPartners) {
   spec_.script.command = {"python", "train.py"};
-  ApplyScriptDefaults({}, &spec_);
+  ApplyScriptDefaults(&spec_);
   signs_seconds_ = 0.001;
   total_steps_ = 5000;
   SetLink(80);

@@ -16,7 +16,7 @@ namespace {
 JobSpec TunedScript() {
   JobSpec spec;
   spec.script.command = {"python", "train.py"};
-  ApplyScriptDefaults({}, &spec);
+  ApplyScriptDefaults(&spec);
   return spec;
 }
 
@@ -49,10 +49,10 @@ TEST(ExchangeDefaults, ABuiltInJobHasFreshPartnersFromEightWorkers) {
 
 TEST(ExchangeDefaults, SettingsThatRuleOutFreshPartnersGetNoMomentumAndNoInt8) {
   std::vector<JobSpec> specs(6, TunedScript());
-  specs[0].exchange.tune_except = {"overlap"};  // which is step
+  specs[0].exchange.fixed = {"overlap"};  // which is step
   specs[1].exchange.fragments = 2;
   specs[2].exchange.period = 2;
-  specs[3].exchange.tune_except = {"payload"};
+  specs[3].exchange.fixed = {"payload"};
   specs[4].exchange.tune = "none";
   specs[5].train.deterministic = true;
   for (const JobSpec& spec : specs) {
@@ -67,7 +67,7 @@ TEST(ExchangeDefaults, SettingsThatRuleOutFreshPartnersGetNoMomentumAndNoInt8) {
 
 TEST(ExchangeDefaults, SomeJobsSendOnlyWeights) {
   JobSpec fixed = TunedScript();
-  fixed.exchange.tune_except = {"payload"};
+  fixed.exchange.fixed = {"payload"};
   JobSpec lamb;
   lamb.exchange.tune = "auto";
   lamb.optimizer.name = "lamb";
@@ -82,7 +82,7 @@ TEST(ExchangeDefaults, SomeJobsSendOnlyWeights) {
 TEST(ExchangeDefaults, WhatTheJobSetsStays) {
   JobSpec spec = TunedScript();
   spec.exchange.overlap = "none";
-  spec.exchange.tune_except = {"overlap", "encoding"};
+  spec.exchange.fixed = {"overlap", "encoding"};
   EXPECT_EQ(DefaultTuning(spec, 16), (ExchangeTuning{.payload = "weights-momentum"}));
   spec = TunedScript();
   spec.exchange.partners = 1;
@@ -100,6 +100,14 @@ TEST(ExchangeDefaults, AdamMatchesAllFreshWorkers) {
   shares[3] = 30;
   EXPECT_EQ(WorkersToMatch(OutOfLockStep(fresh, shares, 0), 64), 63);
   EXPECT_EQ(WorkersToMatch(OutOfLockStep(fresh, shares, 3), 64), 8);
+}
+
+TEST(ExchangeDefaults, SeldomMixingGetsLessCorrection) {
+  EXPECT_EQ(WorkersToMatch(/*mix_steps=*/0, 16), 1);
+  EXPECT_EQ(WorkersToMatch(0.25, 16), 16);
+  EXPECT_EQ(WorkersToMatch(1, 16), 8);
+  EXPECT_EQ(WorkersToMatch(4, 16), 2);
+  EXPECT_EQ(WorkersToMatch(64, 16), 1);
 }
 
 TEST(ExchangeDefaults, MixedMomentumIsAlwaysCorrected) {

@@ -97,8 +97,7 @@ TEST(ExchangeRules, RefusesFragmentsAndOuterStepsThatCannotWork) {
          "remove spec.exchange.local_from_epoch"},
         {"outer_optimizer=nesterov algorithm=cocod", "does not work with cocod"},
         {"outer_optimizer=nesterov payload=weights-momentum", "with payload weights-momentum"},
-        {"outer_optimizer=nesterov schedule=hierarchical", "with schedule hierarchical"},
-        {"tune_except=[period,schedule]", "got \"schedule\""}}) {
+        {"outer_optimizer=nesterov schedule=hierarchical", "with schedule hierarchical"}}) {
     const auto errors = Validate(SpecWithExchange(settings));
     ASSERT_THAT(errors, SizeIs(1)) << settings;
     EXPECT_THAT(ToString(errors[0]), HasSubstr(message));
@@ -108,11 +107,11 @@ TEST(ExchangeRules, RefusesFragmentsAndOuterStepsThatCannotWork) {
 TEST(ExchangeRules, WarnsOfStreamingThatHarms) {
   for (const auto& [settings, message] :
        {std::pair("fragments=4", "set spec.exchange.encoding to int8"),
-        {"fragments=4 tune=auto tune_except=encoding", "set spec.exchange.encoding to int8"},
+        {"fragments=4 tune=auto encoding=fp32", "set spec.exchange.encoding to int8"},
         {"outer_optimizer=heavy-ball", "would follow every step"},
         {"period=81", "longer than the whole training run of 80"},
         {"period=40 fragments=3", "only 2 exchanges"},
-        {"tune=auto tune_except=[overlap,encoding,fragments,period]", "nothing left to choose"}}) {
+        {"tune=auto overlap=none encoding=fp32 fragments=1 period=1", "nothing left to choose"}}) {
     const auto warnings = Warnings(SpecWithExchange(settings));
     ASSERT_THAT(warnings, SizeIs(1)) << settings;
     EXPECT_THAT(ToString(warnings[0]), HasSubstr(message));

@@ -22,13 +22,9 @@ JobSpec ScriptJobWith(const std::vector<std::string>& assignments) {
   JobSpec spec;
   spec.name = "train";
   spec.script.command = {"python", "train.py"};
-  FieldPaths written;
-  for (const std::string& assignment : assignments) {
-    std::string path;
-    EXPECT_TRUE(ApplyOverride(assignment, &spec, &path).ok()) << assignment;
-    written.insert(path);
-  }
-  ApplyScriptDefaults(written, &spec);
+  for (const std::string& assignment : assignments)
+    EXPECT_TRUE(ApplyOverride(assignment, &spec, nullptr).ok()) << assignment;
+  ApplyScriptDefaults(&spec);
   return spec;
 }
 

@@ -71,18 +71,22 @@ TEST(ScriptJobFile, APrintedJobTakesAnotherAlgorithm) {
     const JobFile file = ReadPrinted(spec, {{set + to, "--set"}});
     EXPECT_THAT(file.errors, IsEmpty());
     EXPECT_THAT(file.warnings, IsEmpty());
-    EXPECT_EQ(file.spec.exchange.overlap, "step");
+    EXPECT_EQ(file.spec, ReadScriptFile("  script: {command: t}\n", {{set + to, "--set"}}).spec);
   }
 }
 
-TEST(ScriptJobFile, APrintedDdpJobHasAStepTimeoutOnlyOnRequest) {
-  const JobSpec spec = ReadScriptFile("  script: {command: t, ddp: true}\n").spec;
-  EXPECT_TRUE(ReadPrinted(spec, {{"script.step_timeout_seconds=60", "--set"}})
-                  .spec.script.use_step_timeout);
-  auto older = JobFileDocument(spec);
-  older["spec"]["script"].erase("use_step_timeout");
-  older["spec"]["checkpoint"].erase("save_wait_seconds");
-  EXPECT_EQ(ParseJobFile({"x", JsonToYaml(older), "/", "/", {}}).spec, spec);
+TEST(ScriptJobFile, ADdpJobAllReducesWhateverItsExchangeSays) {
+  const std::string ddp = "  script: {command: t, ddp: true}\n";
+  const JobFile plain = ReadScriptFile(ddp + "  exchange: {collective_seconds: 5}\n");
+  EXPECT_EQ(plain.spec.exchange.algorithm, "allreduce");
+  EXPECT_THAT(plain.warnings, IsEmpty());
+  for (const std::string setting : {"algorithm: sign-mean", "algorithm: sgp", "encoding: int8"}) {
+    const JobFile file = ReadScriptFile(ddp + "  exchange: {" + setting + "}\n");
+    EXPECT_THAT(file.errors, IsEmpty());
+    EXPECT_EQ(file.spec.exchange.algorithm, "allreduce");
+    ASSERT_EQ(file.warnings.size(), 1u) << setting;
+    EXPECT_EQ(file.warnings[0].message, "has no effect with spec.script.ddp");
+  }
 }
 
 JobFile ReadCommandLines(const std::string& style, const std::string& lines) {

@@ -5,6 +5,7 @@
 
 #include <string>
 
+#include "core/spec/choices.h"
 #include "core/spec/schema.h"
 #include "core/spec/script_rules.h"
 #include "ggctl/jobfile/job_file.h"
@@ -51,10 +52,10 @@ JobSpec Unusual() {
   spec.data.target_stddev = {1};
   spec.exchange.algorithm = "cocod";       // which alone has proportional batches
   spec.exchange.outer_optimizer = "none";  // which cocod cannot have
-  spec.exchange.tune_except = {"period", "overlap", "encoding", "fragments"};
   spec.optimizer.momentum = 0.1;
   spec.optimizer.beta2 = 0.1;
   spec.checkpoint.folder = "/runs";  // which its upload needs
+  ChooseChangedFields(&spec);
   return spec;
 }
 
