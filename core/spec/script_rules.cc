@@ -270,11 +270,15 @@ bool WantsScript(const JobSpec& spec, const FieldPaths& written) {
                      [](const std::string& path) { return absl::StartsWith(path, kScriptPrefix); });
 }
 
+std::string DdpAlgorithm() {
+  return std::string(std::ranges::find(Algorithms(), true, &Algorithm::may_code)->name);
+}
+
 void ApplyScriptDefaults(JobSpec* spec) {
   if (!spec->runs_script()) return;
   ExchangeSpec& exchange = spec->exchange;
   if (spec->script.ddp) {
-    exchange.algorithm = kDdpAlgorithm;
+    exchange.algorithm = DdpAlgorithm();
     SetChosen("spec.exchange.algorithm", false, spec);
   }
   if (!IsChosen(*spec, "spec.exchange.overlap")) {

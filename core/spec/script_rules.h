@@ -21,8 +21,8 @@ bool JobHasField(const JobSpec& spec, absl::string_view path);
 // Whether a field of spec.script is `written` or differs from its default, even without a command.
 bool WantsScript(const JobSpec& spec, const FieldPaths& written = {});
 
-// The spec.exchange.algorithm of every DDP job. Its program runs that itself.
-inline constexpr char kDdpAlgorithm[] = "allreduce";
+// Returns the spec.exchange.algorithm of every DDP job: the all-reduce, which its program may code.
+std::string DdpAlgorithm();
 
 // Gives a script job its own defaults in the fields that are not chosen (choices.h).
 void ApplyScriptDefaults(JobSpec* spec);

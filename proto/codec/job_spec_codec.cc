@@ -237,7 +237,7 @@ v1::JobSpec UpgradeStoredSpec(const v1::JobSpec& stored) {
   if (script.step_gaps()) SetChosen("spec.exchange.adaptive_deadline", true, &spec);
   if (script.use_step_timeout()) SetChosen(kTimeout, true, &spec);
   if (spec.script.ddp) {
-    spec.exchange.algorithm = kDdpAlgorithm;
+    spec.exchange.algorithm = DdpAlgorithm();
     if (!IsChosen(spec, kTimeout))
       spec.script.step_timeout_seconds = ScriptSpec().step_timeout_seconds;
   }
