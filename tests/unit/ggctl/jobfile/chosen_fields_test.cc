@@ -29,7 +29,7 @@ std::string TunedJobText(const std::string& exchange, const char* section = kEng
 
 // Expects no error and no warning.
 JobSpec ReadQuietly(const std::string& text, const std::vector<std::string>& sets = {}) {
-  JobFileInput input = {"job.yaml", text, "/", "/", {}};
+  JobFileInput input = {"job.yaml", text, "", "", {}};
   for (const std::string& set : sets) input.overrides.push_back({set, "--set"});
   const JobFile file = ParseJobFile(input);
   for (const auto* problems : {&file.errors, &file.warnings}) {
