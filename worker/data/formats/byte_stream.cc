@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/data/formats/byte_stream.h"
 
+#include <fcntl.h>
+#include <unistd.h>
 #include <zlib.h>
 
 #include <algorithm>
-#include <array>
-#include <utility>
+#include <cerrno>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -19,104 +20,33 @@ constexpr size_t kChunk = 256 << 10;
 constexpr uint64_t kMostInflation = 1032;
 constexpr absl::string_view kCorruptFileRemedy = "replace the file with an intact copy";
 
-// Reads up to out.size() bytes at `*at` and advances it; 0 at the end of the file.
-absl::StatusOr<size_t> ReadStored(const DataFile& file, uint64_t* at, absl::Span<uint8_t> out) {
-  out = out.subspan(0, file.size() - *at);
-  const absl::Status status = file.ReadAt(*at, out);
-  if (!status.ok()) return absl::FailedPreconditionError(status.message());
-  *at += out.size();
-  return out.size();
+}  // namespace
+
+ByteStream::ByteStream(const DataFile& file, gzFile_s* content)
+    : name_(file.name()),
+      stored_bytes_(file.size()),
+      content_(content),
+      packed_(gzdirect(content) == 0) {}
+
+ByteStream::~ByteStream() {
+  gzclose(content_);
 }
 
-class PlainStream final : public ByteStream {
- public:
-  explicit PlainStream(std::shared_ptr<const DataFile> file)
-      : ByteStream(file->name()), file_(std::move(file)) {}
+uint64_t ByteStream::MostThatCanFollow() const {
+  const uint64_t total = packed_ ? stored_bytes_ * kMostInflation : stored_bytes_;
+  return total - std::min(total, offset_);
+}
 
-  uint64_t MostThatCanFollow() const override { return file_->size() - offset(); }
-
- private:
-  absl::StatusOr<size_t> ReadSome(absl::Span<uint8_t> out) override {
-    return ReadStored(*file_, &read_, out);
-  }
-  bool packed() const override { return false; }
-
-  const std::shared_ptr<const DataFile> file_;
-  uint64_t read_ = 0;
-};
-
-// One or several gzip members, one after another, as gzip(1) reads them.
-class GzipStream final : public ByteStream {
- public:
-  explicit GzipStream(std::shared_ptr<const DataFile> file)
-      : ByteStream(file->name()),
-        file_(std::move(file)),
-        in_(std::min<uint64_t>(file_->size(), kChunk)) {
-    // 16: a gzip header is required, and its checksum and length are verified at the end.
-    ready_ = inflateInit2(&z_, MAX_WBITS + 16) == Z_OK;
-  }
-  ~GzipStream() override {
-    if (ready_) inflateEnd(&z_);
-  }
-
-  uint64_t MostThatCanFollow() const override {
-    const uint64_t unread = file_->size() - read_;
-    // What zlib holds back of its input so far is bounded by its window.
-    return (unread + z_.avail_in + 64) * kMostInflation + (1 << MAX_WBITS);
-  }
-
- private:
-  absl::StatusOr<size_t> ReadSome(absl::Span<uint8_t> out) override {
-    if (!ready_) return absl::ResourceExhaustedError("no memory for zlib");
-    z_.next_out = out.data();
-    z_.avail_out = static_cast<uInt>(std::min<size_t>(out.size(), 1 << 30));
-    const uInt room = z_.avail_out;
-    while (z_.avail_out == room) {
-      GG_RETURN_IF_ERROR(Refill());
-      const bool at_end = z_.avail_in == 0;
-      if (between_members_) {
-        if (at_end) return 0;
-        inflateReset(&z_);
-        between_members_ = false;
-        after_first_member_ = true;
-      }
-      const int result = inflate(&z_, Z_NO_FLUSH);
-      if (result == Z_STREAM_END) {
-        between_members_ = true;
-      } else if (result == Z_BUF_ERROR && at_end) {
-        return Damage(offset(), absl::StrCat("gzip data end early, after ", read_, " stored bytes"),
-                      "more data and a checksum", "the end of the file");
-      } else if (result == Z_MEM_ERROR) {
-        return absl::ResourceExhaustedError("no memory for zlib");
-      } else if (result != Z_OK && result != Z_BUF_ERROR) {
-        const uint64_t stored_at = read_ - z_.avail_in;
-        return Damage(offset(), absl::StrCat("gzip data near stored byte ", stored_at),
-                      after_first_member_ ? "the end of the file or valid data" : "valid data",
-                      absl::StrCat("an error (zlib: ", z_.msg != nullptr ? z_.msg : "?", ")"));
-      }
-    }
-    return room - z_.avail_out;
-  }
-  bool packed() const override { return true; }
-
-  absl::Status Refill() {
-    if (z_.avail_in > 0) return absl::OkStatus();
-    GG_ASSIGN_OR_RETURN(const size_t n, ReadStored(*file_, &read_, absl::MakeSpan(in_)));
-    z_.next_in = in_.data();
-    z_.avail_in = static_cast<uInt>(n);
-    return absl::OkStatus();
-  }
-
-  const std::shared_ptr<const DataFile> file_;
-  std::vector<uint8_t> in_;
-  uint64_t read_ = 0;  // bytes taken from file_
-  z_stream z_{};
-  bool ready_ = false;
-  bool between_members_ = false;
-  bool after_first_member_ = false;
-};
-
-}  // namespace
+absl::Status ByteStream::LastError() const {
+  int code = Z_OK;
+  const absl::string_view message = gzerror(content_, &code);
+  if (code == Z_OK) return absl::OkStatus();
+  // zlib begins with "<fd:3>: ".
+  const absl::string_view reason = message.substr(message.find(' ') + 1);
+  if (code == Z_MEM_ERROR) return absl::ResourceExhaustedError(name_ + ": no memory for zlib");
+  if (code == Z_ERRNO) return absl::FailedPreconditionError(absl::StrCat(name_, ": ", reason));
+  return Damage(offset_, "gzip data", "valid data", absl::StrCat("an error (zlib: ", reason, ")"));
+}
 
 absl::Status ByteStream::Damage(uint64_t offset, absl::string_view what, absl::string_view expected,
                                 absl::string_view found) const {
@@ -126,26 +56,13 @@ absl::Status ByteStream::Damage(uint64_t offset, absl::string_view what, absl::s
 }
 
 absl::Status ByteStream::Read(absl::Span<uint8_t> out, absl::string_view what) {
-  const uint64_t begin = offset_;
-  const absl::Span<const uint8_t> all = out;
-  if (ahead_.has_value() && !out.empty()) {
-    out.front() = *ahead_;
-    ahead_.reset();
-    ++offset_;
-    out.remove_prefix(1);
-  }
-  while (!out.empty()) {
-    absl::StatusOr<size_t> n = ReadSome(out);
-    if (!n.ok()) return WithName(n.status());
-    if (*n == 0) {
-      return Damage(offset_, absl::StrCat("the file ends inside its ", what),
-                    absl::StrCat(all.size(), " bytes of ", what, " from byte ", begin, " on"),
-                    absl::StrCat("only ", offset_ - begin));
-    }
-    offset_ += *n;
-    out.remove_prefix(*n);
-  }
-  return observer_ ? observer_(all) : absl::OkStatus();
+  const size_t count = gzfread(out.data(), 1, out.size(), content_);
+  offset_ += count;
+  if (count == out.size()) return observer_ ? observer_(out) : absl::OkStatus();
+  GG_RETURN_IF_ERROR(LastError());
+  return Damage(offset_, absl::StrCat("the file ends inside its ", what),
+                absl::StrCat(out.size(), " bytes of ", what, " from byte ", offset_ - count, " on"),
+                absl::StrCat("only ", count));
 }
 
 absl::Status ByteStream::Skip(uint64_t count, absl::string_view what) {
@@ -159,13 +76,9 @@ absl::Status ByteStream::Skip(uint64_t count, absl::string_view what) {
 }
 
 absl::StatusOr<bool> ByteStream::AtEnd() {
-  if (ahead_.has_value()) return false;
-  uint8_t next = 0;
-  absl::StatusOr<size_t> n = ReadSome(absl::MakeSpan(&next, 1));
-  if (!n.ok()) return WithName(n.status());
-  if (*n == 0) return true;
-  ahead_ = next;
-  return false;
+  if (gzungetc((gzgetc)(content_), content_) >= 0) return false;
+  GG_RETURN_IF_ERROR(LastError());
+  return true;
 }
 
 absl::Status ByteStream::ExpectEnd() {
@@ -176,23 +89,23 @@ absl::Status ByteStream::ExpectEnd() {
       packed() ? std::string("more content") : absl::StrCat(MostThatCanFollow(), " more bytes"));
 }
 
-absl::Status ByteStream::WithName(const absl::Status& status) const {
-  // Damage() has named the file; a failed read has not.
-  return status.code() == absl::StatusCode::kDataLoss ? status : Annotate(status, name_);
-}
-
 absl::StatusOr<std::unique_ptr<ByteStream>> ByteStream::OverFile(
     const std::shared_ptr<const DataFile>& file) {
   if (file->size() == 0) {
     return absl::DataLossError(
         absl::StrCat(file->name(), ": byte 0: the file is empty; ", kCorruptFileRemedy));
   }
-  std::array<uint8_t, 2> magic{};
-  uint64_t at = 0;
-  GG_RETURN_IF_ERROR(
-      Annotate(ReadStored(*file, &at, absl::MakeSpan(magic)).status(), file->name()));
-  if (magic[0] == 0x1f && magic[1] == 0x8b) return std::make_unique<GzipStream>(file);
-  return std::make_unique<PlainStream>(file);
+  // zlib closes the descriptor that it gets.
+  const int descriptor = fcntl(file->descriptor(), F_DUPFD_CLOEXEC, 0);
+  if (descriptor < 0) return FileError(errno, file->name());
+  lseek(descriptor, 0, SEEK_SET);
+  gzFile content = gzdopen(descriptor, "rb");
+  if (content == nullptr) {
+    close(descriptor);
+    return absl::ResourceExhaustedError(file->name() + ": no memory for zlib");
+  }
+  gzbuffer(content, static_cast<unsigned>(std::clamp<uint64_t>(file->size(), 64, kChunk)));
+  return std::unique_ptr<ByteStream>(new ByteStream(*file, content));
 }
 
 }  // namespace gg

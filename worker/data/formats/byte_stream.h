@@ -11,7 +11,6 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <optional>
 #include <string>
 #include <utility>
 
@@ -21,24 +20,29 @@
 #include "absl/types/span.h"
 #include "worker/data/formats/cache_file.h"
 
+struct gzFile_s;
+
 namespace gg {
 
 class ByteStream {
  public:
-  // kDataLoss: the file is empty.
+  // A file may have one stream at a time, which moves its descriptor's offset. Bytes after the last
+  // gzip member are ignored. kDataLoss: the file is empty.
   static absl::StatusOr<std::unique_ptr<ByteStream>> OverFile(
       const std::shared_ptr<const DataFile>& file);
 
-  virtual ~ByteStream() = default;
+  ByteStream(const ByteStream&) = delete;
+  ByteStream& operator=(const ByteStream&) = delete;
+  ~ByteStream();
 
   const std::string& name() const { return name_; }
   // Bytes of unpacked content read so far.
   uint64_t offset() const { return offset_; }
   // No more than this many bytes can follow: exact for a plain file, the format's largest ratio for
   // a packed one. Checked before memory is allocated for what a header claims.
-  virtual uint64_t MostThatCanFollow() const = 0;
+  uint64_t MostThatCanFollow() const;
 
-  virtual bool packed() const = 0;
+  bool packed() const { return packed_; }
 
   // `observer` gets all content that is read or skipped from here on; its error ends the read.
   using Observer = std::function<absl::Status(absl::Span<const uint8_t>)>;
@@ -56,18 +60,17 @@ class ByteStream {
   absl::Status Damage(uint64_t offset, absl::string_view what, absl::string_view expected,
                       absl::string_view found) const;
 
- protected:
-  explicit ByteStream(std::string name) : name_(std::move(name)) {}
-  // The next bytes of unpacked content, up to out.size(); 0 at the end.
-  virtual absl::StatusOr<size_t> ReadSome(absl::Span<uint8_t> out) = 0;
-
  private:
-  absl::Status WithName(const absl::Status& status) const;
+  ByteStream(const DataFile& file, gzFile_s* content);  // takes `content`
+  // Why zlib has delivered too little; OK at the regular end.
+  absl::Status LastError() const;
 
   const std::string name_;
+  const uint64_t stored_bytes_;
+  gzFile_s* const content_;
+  const bool packed_;
   Observer observer_;
   uint64_t offset_ = 0;
-  std::optional<uint8_t> ahead_;  // the byte at offset_, when AtEnd() had to look
 };
 
 }  // namespace gg

@@ -132,11 +132,11 @@ TEST(Idx, TrailingBytesAreAnError) {
   ExpectCorruptIdx(ParsedIdx(IdxImages(3), labels), "the-labels", "byte 11", "end of the file");
 }
 
-TEST(Idx, BytesAfterTheGzipDataAreAnError) {
+TEST(Idx, BytesAfterTheGzipDataAreIgnored) {
   FileBytes packed = Gzip(IdxImages(3));
   packed.insert(packed.end(), {'t', 'a', 'i', 'l'});
-  ExpectCorruptIdx(ParsedIdx(packed, IdxLabels(3)), "the-images", "gzip data near stored byte",
-                   "incorrect header check");
+  EXPECT_EQ(ParsedIdx(packed, IdxLabels(3)).value().pixels,
+            ParsedIdx(IdxImages(3), IdxLabels(3)).value().pixels);
 }
 
 TEST(Idx, DamagedGzipChecksumIsAnError) {
