@@ -8,18 +8,13 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "absl/strings/str_replace.h"
+#include "core/csv_cell.h"
 #include "core/spec/target_scaling.h"
 #include "core/status.h"
 #include "model/package/job_interface.h"
 
 namespace gg {
 namespace {
-
-std::string CsvCell(const std::string& text) {
-  if (text.find_first_of(",\"\r\n") == std::string::npos) return text;
-  return absl::StrCat("\"", absl::StrReplaceAll(text, {{"\"", "\"\""}}), "\"");
-}
 
 std::string NameOfOutput(const model::Interface& interface, size_t output) {
   const std::vector<std::string>& names = interface.class_names;
