@@ -50,10 +50,12 @@ std::string AbsentDataPath(const DataSpec& data) {
   return "";
 }
 
-absl::StatusOr<OpenedData> OpenDataOfJob(const JobSpec& job, absl::Duration timeout) {
+absl::StatusOr<OpenedData> OpenDataOfJob(const JobSpec& job, absl::Duration timeout, bool has_run) {
   OpenOptions options = WorkerOptions(job.train.seed);
   options.float_targets = job.model.loss != "softmax-cross-entropy";
   options.squared_error = job.model.loss == "mean-squared-error";
+  options.resumes =
+      has_run || !job.checkpoint.resume_from.empty() || !job.checkpoint.resume_job.empty();
   options.may_continue = [deadline = RealClock().Now() + timeout] {
     return RealClock().Now() < deadline ? absl::OkStatus()
                                         : absl::DeadlineExceededError("opening took too long");

@@ -23,9 +23,10 @@ std::string AbsoluteDataPath(const std::string& path);
 // The first of `path` and `test_path` that is a URL or names nothing on this machine; "" if none.
 std::string AbsentDataPath(const DataSpec& data);
 
-// kDeadlineExceeded: it took longer than `timeout`.
+// `has_run`: the job has checkpoints of its own. kDeadlineExceeded: it took longer than `timeout`.
 absl::StatusOr<OpenedData> OpenDataOfJob(const JobSpec& job,
-                                         absl::Duration timeout = absl::InfiniteDuration());
+                                         absl::Duration timeout = absl::InfiniteDuration(),
+                                         bool has_run = false);
 
 // There is no loss to go by, so the task `auto` is the most plausible one. On success `data` has
 // the format that was found and, for IDX, the classes.

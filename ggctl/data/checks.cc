@@ -110,7 +110,7 @@ DataFindings CheckJobData(const JobSpec& job, DataCheck mode) {
 const DataFindings& DataChecker::Check(const JobSpec& job, DataCheck mode) {
   const bool known = job_.has_value() && mode == mode_ && job.data == job_->data &&
                      job.model.loss == job_->model.loss && job.train.seed == job_->train.seed &&
-                     job.workers.max == job_->workers.max;
+                     job.workers.max == job_->workers.max && job.checkpoint == job_->checkpoint;
   if (!known) {
     findings_ = CheckJobData(job, mode);
     job_ = job;

@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "ggctl/data/recipe.h"
 
+#include <optional>
+#include <utility>
+
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "ggctl/data/access.h"
 #include "ggctl/data/recipe_parts.h"
 #include "ggctl/data/survey_view.h"
+#include "worker/data/formats/listing.h"
 
 namespace gg {
 namespace {
@@ -25,6 +29,23 @@ JobSpec CautiousJob(const RecipeRequest& request) {
   job.workers.min = request.workers.value_or(1);
   job.workers.max = request.workers.value_or(kUsualWorkers);
   return job;
+}
+
+// A job does not go by the names of columns, so it gets the choice that they have suggested.
+void StateColumns(const OpenedData& data, JobSpec& job) {
+  job.data.split_column = data.split_column;
+  if (data.answer_columns.empty()) return;
+  JobSpec stated = job;
+  stated.data.task = data.task;
+  stated.data.answer_columns = data.answer_columns;
+  stated.data.ignored_columns = data.ignored_columns;
+  if (const std::optional<TablePath> table = TableAt(job.data.path)) stated.data.path = table->file;
+  // Several tables of images may have different headers. The job then checks that it has no choice.
+  if (data.format == "image-folder") {
+    const absl::StatusOr<OpenedData> again = OpenDataOfJob(stated);
+    if (!again.ok() || again->fingerprint != data.fingerprint) return;
+  }
+  job = std::move(stated);
 }
 
 void ExplainData(const OpenedData& data, const DataSurvey& survey, DataRecipe& recipe) {
@@ -62,9 +83,12 @@ absl::StatusOr<DataRecipe> ProposeRecipe(const RecipeRequest& request) {
   job.data.format = "auto";
   job.data.path = AbsoluteDataPath(request.data);
   job.data.task = request.task;
+  job.data.answer_columns = request.answer_columns;
+  job.data.encoding = request.encoding;
   GG_ASSIGN_OR_RETURN(const OpenedData data, OpenDataWithoutJob(job.data, job.train.seed));
   GG_ASSIGN_OR_RETURN(const DataSurvey survey, PlanInputs(request, data, recipe));
   GG_RETURN_IF_ERROR(PlanLearning(request, data, survey, recipe));
+  StateColumns(data, job);
   recipe.facts = {.input = survey.input, .outputs = data.train->classes};
   ExplainData(data, survey, recipe);
   return recipe;

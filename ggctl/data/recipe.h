@@ -44,7 +44,9 @@ struct RecipeRequest {
   std::string model_file = "";  // ONNX
   ModelFacts file = {};
   std::optional<int64_t> workers = std::nullopt;
-  std::string task = "auto";  // as data.task
+  std::string task = "auto";                     // as data.task
+  std::vector<std::string> answer_columns = {};  // as data.answer_columns
+  std::string encoding = {};                     // as data.encoding
 };
 
 // Why fields have their values, by path. Each is a few words for a comment.

@@ -85,7 +85,8 @@ struct ReachedData {
 ReachedData ReachData(const JobSpec& spec) {
   if (spec.data.format == "synthetic") return {TransformedShape(spec.data, spec.data.shape), {}};
   if (!AbsentDataPath(spec.data).empty()) return {};
-  const absl::StatusOr<OpenedData> data = OpenDataOfJob(spec);
+  const absl::StatusOr<OpenedData> data =
+      OpenDataOfJob(spec, absl::InfiniteDuration(), /*has_run=*/true);
   if (!data.ok()) return {};
   const auto decoder = SampleDecoder::Make(spec.data, *data->train, Split::kTest, spec.train.seed);
   if (!decoder.ok()) return {};

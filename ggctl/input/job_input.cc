@@ -18,6 +18,7 @@
 #include "core/status.h"
 #include "ggctl/input/new_job.h"
 #include "ggctl/input/option_checks.h"
+#include "worker/data/formats/text_encoding.h"
 
 namespace gg {
 namespace {
@@ -32,6 +33,8 @@ absl::StatusOr<JobFileInput> JobSource(const JobInput& input,
   JobFileInput source;
   if (!input.file.empty()) {
     GG_ASSIGN_OR_RETURN(source, ReadJobFile(input.file));
+    // The parser gives the place of a byte that is no text.
+    source.text = DecodeText(source.text, "").value_or(source.text);
   } else if (command.empty()) {
     return absl::InvalidArgumentError(
         "--filename is required, or a script's command after --, as in `-- python train.py`");

@@ -86,6 +86,12 @@ const Line kLines[] = {
     {"spec.data.format", "others: `ggctl explain data.format`"},
     {"spec.data.path", "the same on every worker",
      [](const JobSpec& s) { return !IsSynthetic(s); }},
+    {.path = "spec.data.encoding", .comment = "of the table's text", .if_set = true},
+    {.path = "spec.data.answer_columns", .comment = "what the model predicts", .if_set = true},
+    {.path = "spec.data.ignored_columns",
+     .comment = "all other columns of numbers are inputs",
+     .if_set = true},
+    {.path = "spec.data.split_column", .comment = "it marks the test samples", .if_set = true},
     {.path = "spec.data.task", .comment = "what a sample's answer is", .if_set = true},
     {"spec.data.classes", "labels are 0 to classes - 1",
      [](const JobSpec& s) { return s.data.format == "idx" || IsSynthetic(s); }},
@@ -192,7 +198,11 @@ std::string NameOfScript(const std::vector<std::string>& command) {
 
 absl::StatusOr<NewJob> MakeNewJob(const NewJobWish& wish, const std::string& usual_folder) {
   if (!wish.command.empty()) return MakeScriptJob(wish);
-  RecipeRequest request = {.data = wish.data, .workers = wish.workers, .task = wish.task};
+  RecipeRequest request = {.data = wish.data,
+                           .workers = wish.workers,
+                           .task = wish.task,
+                           .answer_columns = wish.answer_columns,
+                           .encoding = wish.encoding};
   if (IsOnnx(wish.model)) {
     request.model_file = fs::absolute(wish.model).lexically_normal().string();
     // Dimensions that the file leaves open get ImageNet's. Its problems are reported below.

@@ -25,8 +25,10 @@ struct NewJobWish {
   std::string model;  // of the zoo, or FILE.onnx
   std::string data;   // a path, a URL, or "synthetic"
   std::optional<int64_t> workers;
-  std::vector<std::string> command = {};  // of a script, instead of `model` and `data`
-  std::string task = "auto";              // as data.task
+  std::vector<std::string> command = {};         // of a script, instead of `model` and `data`
+  std::string task = "auto";                     // as data.task
+  std::vector<std::string> answer_columns = {};  // as data.answer_columns
+  std::string encoding = {};                     // as data.encoding
 };
 
 struct NewJob {

@@ -100,7 +100,7 @@ class Tables(LayoutTest):
             clean.replace(",", ";").replace("\n", "\r\n").encode("utf-8-sig"),
             clean.replace(",", "\t").encode("utf-16"),
             clean.replace("\n", ",,\r"),
-            ("Données, 2024\n\n" + clean).encode("cp1252"),
+            "Données, 2024\n\n" + clean,
             "sep=|\n" + clean.replace(",", " | "),
             '"Class","note","Image"\n' + self.rows('"{c}","a, ""b""\nc","C:\\old\\images\\{i:03}.JPG"'),
             ",id,breed\n" + "".join(f"{index},{row}\n" for index, row in enumerate(shuffled)),
@@ -258,6 +258,37 @@ class Tables(LayoutTest):
         for one, other in (("\u30cf\u3099\u30b9", "\u30ea\u30b9"), ("\u0394", "\u03b4")):
             self.write("d/labels.csv", clean.replace("ant", one, 5).replace("ant", other))
             self.expect("d")
+
+
+class NumberTables(LayoutTest):
+    def test_a_table_goes_from_init_to_predictions_that_are_no_formulas(self):
+        names = ["=SUM(A1)", "-1", "@caf\u00e9"]
+        rows = "".join(f"{names[i % 3]},{i * 7 % 61},{i % 3}.{i}\n" for i in range(60))
+        self.write("=t.csv", ("label,id,size\n" + rows).encode("cp1252"))
+        self.refused("=t.csv", "line 4: is not text in UTF-8.*data.encoding")
+        self.ggctl("init", "--data", "=t.csv", "--encoding", "cp1252", "--workers", "1")
+        self.write("job.yaml", (self.folder / "job.yaml").read_text().encode("utf-16"))
+        run = ("local", "run", "-f", "job.yaml", "--set", "model.output=m.onnx")
+        self.write("=t.csv", ("label,id,user_id\n" + rows).encode("cp1252"))
+        self.ggctl(*run)
+        lines = self.ggctl("model", "predict", "m.onnx", "=t.csv", "--encoding", "cp1252").stdout.splitlines()
+        self.assertEqual(
+            [line.split(",")[:2] for line in lines[1:4]],
+            [["'=t.csv: line 2", "'=SUM(A1)"], ["'=t.csv: line 3", "-1"], ["'=t.csv: line 4", "'@caf\u00e9"]],
+        )
+        self.assertIn("(60 samples)", self.ggctl("model", "evaluate", "m.onnx", "=t.csv", "--encoding=cp1252").stdout)
+
+    def test_a_job_that_leaves_its_columns_open_only_resumes(self):
+        self.write("t.csv", "label,id,size\n" + "".join(f"{i % 3},{i * 7 % 61},{i % 3}.{i}\n" for i in range(60)))
+        self.ggctl("init", "--data", "t.csv", "--workers", "1")
+        run = ("local", "run", "-f", "job.yaml", "--set")
+        self.ggctl(*run, "train.epochs=2", "--set", "checkpoint.folder=saved")
+        lines = (self.folder / "job.yaml").read_text().splitlines(keepends=True)
+        self.write("job.yaml", "".join(line for line in lines if "_columns" not in line))
+        refused = self.ggctl(*run, "train.epochs=3", code=2).stderr
+        self.assertIn("data.answer_columns: [label] and data.ignored_columns: [id]", refused)
+        (saved,) = (self.folder / "saved").iterdir()
+        self.ggctl(*run, "train.epochs=3", "--set", f"checkpoint.resume_from={saved}")
 
 
 class Checks(LayoutTest):

@@ -105,6 +105,43 @@ def test_a_table_of_numbers_is_read_as_a_csv_is(download):
     assert "test.parquet: row 2, column new: the cell is empty" in download.ggctl("data", "inspect", "set").stderr
 
 
+def test_directories_of_pyarrow_are_one_table(download):
+    columns = {"a": [0.3 * i for i in range(20)], "year": [2020, 2021] * 10, "kind": ["EU", "NA", "NA", "SA"] * 5}
+    table = importlib.import_module("pyarrow").table(columns)
+    parquet = importlib.import_module("pyarrow.parquet")
+    parquet.write_to_dataset(table, download.directory / "partitioned", partition_cols=["year"])
+    for first in range(0, 20, 5):
+        parquet.write_to_dataset(table.slice(first, 5), download.directory / "appended")
+    parquet.write_table(table.slice(0, 0), download.directory / "appended" / f"{0:032}-0.parquet")
+    for name in ("partitioned", "appended"):
+        seen = download.inspect(name)
+        assert (seen["features"], seen["classes"]) == (["a", "year"], ["EU", "NA", "SA"])
+        assert seen["train"]["samples"] + seen["test"]["samples"] == 20
+
+
+def test_the_hubs_partial_test_split_is_used(download):
+    download.write("default/partial-train/0000.parquet", {"a": [1, 5, 9], "label": [0, 1, 0]})
+    download.write("default/partial-test/0000.parquet", {"a": [2, 6], "label": [0, 1]})
+    seen = download.inspect()
+    assert (seen["held_out"], seen["train"]["samples"], seen["test"]["samples"]) == (False, 3, 2)
+
+
+def test_the_index_of_pandas_is_neither_input_nor_answer(download):
+    columns = {"a": [1, 5, 2, 7], "cost": [0.5, 1.5, 2.5, 0.1], "year": [1999, 2004, 1990, 2010]}
+    table = importlib.import_module("pyarrow").table(columns, metadata={"pandas": '{"index_columns": ["year"]}'})
+    importlib.import_module("pyarrow.parquet").write_table(table, download.directory / "t.parquet")
+    seen = download.inspect("t.parquet")
+    assert (seen["features"], seen["target_names"]) == (["a"], ["cost"])
+    assert download.inspect("t.parquet#cost")["features"] == ["a"]
+
+
+def test_nan_is_missing_and_images_are_known_by_their_content(download):
+    download.write("train.parquet", {"a": [1, float("nan"), 3], "label": [0, 1, 0]})
+    assert "row 1, column a: the cell is empty" in download.ggctl("data", "inspect", "set").stderr
+    download.write("train.parquet", {"blob": [image["bytes"] for image in images([0, 1] * 5)], "label": [0, 1] * 5})
+    assert download.inspect()["input_shape"][1:] == [4, 4]
+
+
 def test_a_refusal_says_what_to_do(download):
     download.write("train.parquet", {"a": [1, 5], "label": [0, 1]})
     (download.directory / "bad.parquet").write_bytes(b"PAR1 no footer PAR1")

@@ -68,12 +68,14 @@ gossipgrad::v1::JobResult ResultOf(const Score& score, const model::Interface& i
   return result;
 }
 
-absl::Status WriteEvaluation(const LoadedModel& loaded, const std::string& path,
-                             OpenOptions options, std::ostream& out, Warnings& warnings) {
+absl::Status WriteEvaluation(const LoadedModel& loaded, const Json& request, OpenOptions options,
+                             std::ostream& out, Warnings& warnings) {
   const model::Interface& interface = loaded.interface;
   DataSpec spec;
   spec.format = "auto";
-  spec.path = path;
+  spec.path = request["data"];
+  spec.encoding = options.encoding;
+  spec.answer_columns = request.value("answer_columns", spec.answer_columns);
   spec.task = interface.task;
   options.only_evaluates = true;
   if (interface.task != "classes") options.answer_names = interface.class_names;
@@ -108,11 +110,12 @@ absl::Status Answer(const InferenceOptions& options, Warnings& warnings) {
   GG_ASSIGN_OR_RETURN(const LoadedModel loaded,
                       LoadTrainedModel(request.value("model", ""), *device));
   const OpenOptions open = {.cache_dir = options.cache_dir,
-                            .feature_names = loaded.interface.feature_names};
+                            .feature_names = loaded.interface.feature_names,
+                            .encoding = request.value("encoding", "")};
   const std::string result_path = options.directory + "/result";
   std::ofstream result(result_path, std::ios::binary);
   if (request.contains("data")) {
-    GG_RETURN_IF_ERROR(WriteEvaluation(loaded, request["data"], open, result, warnings));
+    GG_RETURN_IF_ERROR(WriteEvaluation(loaded, request, open, result, warnings));
   } else {
     GG_ASSIGN_OR_RETURN(const auto inputs, OpenInputs(request.value("inputs", Warnings()), open));
     GG_ASSIGN_OR_RETURN(const PreparedSamples samples, PrepareSamples(inputs, loaded.interface));

@@ -3,7 +3,8 @@
 // Runs a trained model on new files for `ggctl model evaluate` and `ggctl model predict`, which have
 // no kernels of their own. The two programs meet in a private directory:
 //
-//   request.json   {"model": FILE.onnx, "data": PATH} to evaluate, or {"model", "inputs": [PATH, ...]}
+//   request.json   {"model": FILE.onnx, "data": PATH} to evaluate, or {"model", "inputs": [PATH, ...]};
+//                  also "encoding" and "answer_columns", as in a job's data
 //   result         a serialized JobResult, or the predictions as CSV
 //
 // Thread-safety: main thread only.

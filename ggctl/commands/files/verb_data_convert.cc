@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "ggctl/commands/seed_option.h"
+#include "ggctl/commands/table_options.h"
 #include "ggctl/commands/verb.h"
 #include "ggctl/data/access.h"
 #include "ggctl/data/convert.h"
@@ -27,7 +28,8 @@ using Json = nlohmann::ordered_json;
 constexpr int64_t kMaxConvertMib = int64_t{1} << 24;
 
 struct DataConvertOptions {
-  std::string source, directory, output;
+  std::string source, directory, output, encoding;
+  std::vector<std::string> answer_columns;
   int64_t shard_mib = ConvertOptions().shard_bytes >> 20;
   ConvertOptions convert;
 };
@@ -78,6 +80,8 @@ absl::Status ConvertData(Session& session, const DataConvertOptions& options) {
   DataSpec spec;
   spec.format = "auto";
   spec.path = AbsoluteDataPath(options.source);
+  spec.encoding = options.encoding;
+  spec.answer_columns = options.answer_columns;
   // Records are read in shuffled order, so a bounded cache would fetch a shard for each of them.
   spec.cache_mib = kMaxConvertMib;
   GG_RETURN_IF_ERROR(CheckOutsideSource(spec.path, options.directory));
@@ -114,6 +118,8 @@ Action AddDataConvert(CLI::App& app) {
                  "Samples in each shard, instead of --shard-size")
       ->check(AtLeast(1))
       ->excludes(size);
+  AddAnswerOption(app, &options->answer_columns);
+  AddEncodingOption(app, &options->encoding);
   AddSeedOption(app, &options->convert.seed, "Seed for the shuffle and for a held-out test split");
   app.add_flag("--skip-bad", options->convert.skip_bad,
                "Skip and list records that cannot be decoded, instead of failing");

@@ -11,6 +11,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
+#include "ggctl/commands/table_options.h"
 #include "ggctl/commands/verb.h"
 #include "ggctl/data/access.h"
 #include "ggctl/data/preview.h"
@@ -26,7 +27,8 @@ namespace gg {
 namespace {
 
 struct DataInspectOptions {
-  std::string path, output, preview;
+  std::string path, output, preview, encoding;
+  std::vector<std::string> answer_columns;
   JobInput job;
   bool all = false;
 };
@@ -68,6 +70,9 @@ std::optional<JobSpec> JobToInspect(Session& session, const DataInspectOptions& 
     job->data.path = path;
     if (job->data.format == "synthetic") job->data.format = "auto";
   }
+  if (job.has_value() && !options.encoding.empty()) job->data.encoding = options.encoding;
+  if (job.has_value() && !options.answer_columns.empty())
+    job->data.answer_columns = options.answer_columns;
   return job;
 }
 
@@ -117,6 +122,8 @@ Action AddDataInspect(CLI::App& app) {
   app.add_option("--set", options->job.sets,
                  "Set a field: data.transform.preset=imagenet (repeatable)")
       ->allow_extra_args(false);
+  AddAnswerOption(app, &options->answer_columns);
+  AddEncodingOption(app, &options->encoding);
   app.add_option("--preview", options->preview,
                  "FILE.png: draw a training batch after the transforms")
       ->check([](const std::string& name) {

@@ -11,6 +11,7 @@
 #include "absl/strings/str_format.h"
 #include "core/status.h"
 #include "ggctl/cluster/temp_folder.h"
+#include "ggctl/commands/table_options.h"
 #include "ggctl/commands/verb.h"
 #include "ggctl/input/job_input.h"
 #include "ggctl/input/model_source.h"
@@ -34,7 +35,8 @@ struct ModelRunOptions {
   std::string bin_folder;
   std::string output;
   std::string data;
-  std::vector<std::string> inputs;
+  std::string encoding;
+  std::vector<std::string> inputs, answer_columns;
 };
 
 // Returns the path of an ONNX file: the model's own, or one in `folder` that has its weights.
@@ -50,7 +52,7 @@ absl::StatusOr<std::string> OnnxFileToRun(const ModelRunOptions& options,
   return path;
 }
 
-// `request` lacks only its model. `show` gets the worker's result, and returns whether it could read it.
+// `request` has only its data. `show` gets the worker's result, and returns whether it could read it.
 absl::Status RunModel(Session& session, const ModelRunOptions& options, nlohmann::json request,
                       const std::function<bool(std::istream&)>& show) {
   Signals signals;
@@ -58,6 +60,8 @@ absl::Status RunModel(Session& session, const ModelRunOptions& options, nlohmann
   GG_ASSIGN_OR_RETURN(const auto temporary, TempFolder::Make(parent));
   const std::string& folder = temporary->path();
   GG_ASSIGN_OR_RETURN(request["model"], OnnxFileToRun(options, folder));
+  request["encoding"] = options.encoding;
+  request["answer_columns"] = options.answer_columns;
   GG_RETURN_IF_ERROR(
       WriteOutFile(folder + "/request.json",
                    request.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace)));
@@ -114,6 +118,7 @@ void AddModelToRun(CLI::App& app, ModelRunOptions& options) {
   app.add_option("--device", options.device, "As for gg-worker")
       ->check(CLI::IsMember({"auto", "reference", "onednn", "cuda"}))
       ->capture_default_str();
+  AddEncodingOption(app, &options.encoding);
   AddBinDirOption(app, &options.bin_folder);
 }
 
@@ -126,6 +131,7 @@ Action AddModelEvaluate(CLI::App& app) {
          "data", options->data,
          "Labelled data, as in data.path. Its test split counts, or all of it if it has none")
       ->required();
+  AddAnswerOption(app, &options->answer_columns);
   AddOutput(app, &options->output, {kJsonForm, kYamlForm});
   return [options](Session& session) {
     const auto show = [&](std::istream& stored) {

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "core/spec/data_paths.h"
+#include "ggctl/commands/table_options.h"
 #include "ggctl/commands/verb.h"
 #include "ggctl/input/job_input.h"
 #include "ggctl/input/new_job.h"
@@ -82,6 +83,8 @@ Action AddInit(CLI::App& app) {
   app.add_option("--task", options->wish.task, "What a sample's answer is, as data.task")
       ->check(CLI::IsMember({"auto", "classes", "numbers", "labels"}))
       ->capture_default_str();
+  AddAnswerOption(app, &options->wish.answer_columns);
+  AddEncodingOption(app, &options->wish.encoding);
   app.add_option("--workers", options->wish.workers, "Exact number of workers; default: 1 to 4")
       ->check(AtLeast(1));
   app.add_option("--name", options->wish.name, "Job name")->check(RefuseEmpty);

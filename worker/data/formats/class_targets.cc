@@ -86,8 +86,8 @@ class ClassAnswers {
     facts_.subject = "the data";
     if (origin.released) facts_.precedent = AnswerFacts::Precedent::kClasses;
     if (origin.columns.size() == 1) {
-      facts_.name = origin.columns[0];
-      facts_.subject = "the column " + facts_.name;
+      if (spec.answer_columns.empty()) facts_.name = origin.columns[0];
+      facts_.subject = "the column " + origin.columns[0];
     } else if (origin.columns.size() > 1) {
       facts_.subject = "the table of " + FirstNames(origin.columns, 3);
     }

@@ -7,6 +7,8 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "core/first_names.h"
 #include "core/log_text.h"
 #include "core/status.h"
 #include "core/utf8.h"
@@ -54,6 +56,20 @@ absl::Status RefuseSmallRemainder(absl::string_view where, int64_t used, int64_t
   if (lost <= used) return absl::OkStatus();
   return absl::InvalidArgumentError(absl::StrCat(
       where, ": only ", used, " ", unit, " would be used, and ", lost, " left out: ", cause));
+}
+
+absl::Status RefuseOpenColumns(absl::string_view where, const FoundData& guessed) {
+  std::vector<std::string> fields;
+  const auto add = [&](absl::string_view field, const std::vector<std::string>& names) {
+    if (!names.empty()) fields.push_back(absl::StrCat(field, ": [", FirstNames(names, 32), "]"));
+  };
+  add("data.answer_columns", guessed.answer_columns);
+  add("data.ignored_columns", guessed.ignored_columns);
+  if (!guessed.split_column.empty()) fields.push_back("data.split_column: " + guessed.split_column);
+  return absl::InvalidArgumentError(absl::StrCat(
+      where, ": the job does not say which columns to use, and it does not go by their names; set ",
+      fields.empty() ? "data.answer_columns" : absl::StrJoin(fields, " and "),
+      ", or write the job file with `ggctl init`"));
 }
 
 std::string LabelName(const Dataset& set, int32_t label) {

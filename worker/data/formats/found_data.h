@@ -35,6 +35,10 @@ inline void WarnOfData(FoundData& found, std::string message, std::string remedy
 absl::Status RefuseSmallRemainder(absl::string_view where, int64_t used, int64_t lost,
                                   absl::string_view cause, absl::string_view unit = "samples");
 
+// The kInvalidArgument for a job that leaves the choice of columns to their names. It gives the
+// fields to set, from `guessed`.
+absl::Status RefuseOpenColumns(absl::string_view where, const FoundData& guessed);
+
 // So few images outside a set's directories are figures or previews, and get no warning.
 inline bool IsStrayCount(int64_t images, int64_t samples) {
   return images <= 2 || (images <= 50 && images * 20 < samples);

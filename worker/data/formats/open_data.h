@@ -34,8 +34,15 @@ struct OpenOptions {
   std::vector<std::string> answer_names = {};
   // Nothing is trained, so a table brings no test split with it, and any mix of classes is fine.
   bool only_evaluates = false;
+  // The job continues from a checkpoint, which may be of a release whose jobs went by the names of
+  // columns. Such data is then read as it was, and the checkpoint's fingerprint confirms it.
+  bool resumes = false;
+  std::string encoding = {};  // for OpenInputs; OpenData takes that of the spec
   // Asked often during long work, and never after OpenData has returned; its error is returned.
   std::function<absl::Status()> may_continue = [] { return absl::OkStatus(); };
+
+  // Whether data is refused if the names of its columns would change what is read.
+  bool starts_job() const { return !guess_task && !only_evaluates && !resumes; }
 };
 
 // A file or tar member that lies among the samples and is none, such as notes.txt.
@@ -68,6 +75,10 @@ struct OpenedData {
   std::string task = {};
   std::string task_reason = {};    // a clause: "the column price holds fractions"
   bool task_is_ambiguous = false;  // data.task is auto, and another task would fit the data too
+
+  // The values for the fields of DataSpec with which a job reads the same columns of a table.
+  std::vector<std::string> answer_columns = {}, ignored_columns = {};
+  std::string split_column = {};
 
   // From the reader, for the checks that all formats share.
   std::vector<std::string> sources = {};   // files and directories that it has accounted for

@@ -163,6 +163,14 @@ absl::StatusOr<Task> DecideTask(absl::string_view wanted, const AnswerFacts& fac
   }
   if (wanted == "auto" && !options.guess_task) {
     const Task task = TaskUnderLoss(facts, choice, options);
+    AnswerFacts nameless = facts;
+    nameless.name.clear();
+    if (options.starts_job() &&
+        task != TaskUnderLoss(nameless, MostPlausibleTask(nameless), options)) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          choice.reason, ", which may be classes or numbers, and a job does not go by its name; ",
+          "set data.task: ", NameOfTask(task), ", or write the job file with `ggctl init`"));
+    }
     if (task != choice.task) absl::StrAppend(&choice.reason, ", and model.loss decides");
     choice.task = task;
   }

@@ -41,7 +41,7 @@ struct AnswerFacts {
   enum class Precedent { kNone, kClasses, kTargets };
 
   std::string subject;                      // for messages: "the column price"
-  std::string name = {};                    // of the column or array; its words are hints
+  std::string name = {};                    // of the column or array: a hint, but not for a job
   std::optional<NumberTally> numbers = {};  // without it, the answers are text
   bool declared_classes = false;            // the format itself says that they are classes
   Lists lists = Lists::kNone;               // whether a text holds several labels

@@ -112,6 +112,27 @@ TEST(Recipe, AColumnWithALargeOffsetIsScaledAndNamed) {
   EXPECT_THAT(recipe.warnings, ElementsAre(HasSubstr("the column time lie too close")));
 }
 
+TEST(Recipe, TheJobStatesTheColumnsThatTheirNamesSuggest) {
+  const TestFolder folder;
+  std::string numbers = "id,label,size,town\n";
+  std::string labels = "file,source,label,is_valid\n";
+  for (int row = 0; row < 40; ++row) {
+    absl::StrAppend(&numbers, row * 7 % 41, ",", row % 2, ",1.", row, ",Ulm\n");
+    absl::StrAppend(&labels, row, ".png,s", row % 3, ",c", row % 2, ",", row / 30, "\n");
+    folder.Write(absl::StrCat("scans/", row, ".png"),
+                 PlainPng(16, 16, {static_cast<uint8_t>(row), 8, 7}));
+  }
+  folder.Write("table/t.csv", numbers);
+  folder.Write("scans/labels.csv", labels);
+  const DataSpec table = Proposed({.data = folder.In("table/t.csv")}).job.data;
+  EXPECT_THAT(table.answer_columns, ElementsAre("label"));
+  EXPECT_THAT(table.ignored_columns, ElementsAre("id", "town"));
+  EXPECT_EQ(table.task, "classes");
+  const DataSpec scans = Proposed({.data = folder.In("scans")}).job.data;
+  EXPECT_THAT(scans.answer_columns, ElementsAre("label"));
+  EXPECT_EQ(scans.split_column, "is_valid");
+}
+
 TEST(Recipe, AgesInATableWithoutAHeaderNameNoImagesBesideIt) {
   const TestFolder folder;
   std::string table;

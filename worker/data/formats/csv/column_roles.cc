@@ -28,6 +28,13 @@ constexpr size_t kShownColumns = 12;
 
 using Columns = std::vector<size_t>;
 
+// With a wrong delimiter, one name is a whole line.
+std::string ShownColumns(const Sheet& sheet) {
+  constexpr size_t kMaxBytes = 400;
+  const std::string names = FirstNames(sheet.names(), kShownColumns);
+  return names.size() > kMaxBytes ? names.substr(0, kMaxBytes) + "..." : names;
+}
+
 std::string ColumnKey(absl::string_view name) {
   return absl::StrJoin(WordsOf(name), "");
 }
@@ -62,8 +69,14 @@ std::vector<std::string> StemOfColumn(absl::string_view name) {
 class RoleAssigner {
  public:
   RoleAssigner(const Sheet& sheet, const std::vector<ColumnProfile>& profiles, const Sheet* test,
-               const ColumnRequest& request)
-      : sheet_(sheet), profiles_(profiles), test_(test), request_(request), open_(profiles.size()) {
+               const ColumnRequest& request, ColumnNames names)
+      : sheet_(sheet),
+        profiles_(profiles),
+        test_(test),
+        request_(request),
+        reads_names_(names == ColumnNames::kGuessed || names == ColumnNames::kStored),
+        skips_index_(names != ColumnNames::kStored),
+        open_(profiles.size()) {
     std::iota(open_.begin(), open_.end(), 0);
   }
 
@@ -72,6 +85,12 @@ class RoleAssigner {
       GG_ASSIGN_OR_RETURN(roles_.features, FindColumns(sheet_, request_.features));
       Close(roles_.features);
     }
+    GG_ASSIGN_OR_RETURN(const Columns ignored, IgnoredColumns());
+    Close(ignored);
+    const Columns index = Open([&](size_t c) {
+      return skips_index_ && absl::c_linear_search(request_.index_columns, Name(c));
+    });
+    Close(index);
     if (request_.wants_answers) {
       GG_ASSIGN_OR_RETURN(roles_.answers, ChooseAnswers());
       Close(roles_.answers);
@@ -79,7 +98,12 @@ class RoleAssigner {
       if (!splits.empty()) roles_.split = splits[0];
       Close(splits);
     }
-    if (request_.wants_features && request_.features.empty()) GG_RETURN_IF_ERROR(FindFeatures());
+    roles_.report.answer_columns = Names(roles_.answers);
+    if (request_.wants_features && request_.features.empty()) {
+      Skip(WithoutAnswers(ignored), "in data.ignored_columns", "");
+      NoteColumns(WithoutAnswers(index), "the index");
+      GG_RETURN_IF_ERROR(FindFeatures());
+    }
     return std::move(roles_);
   }
 
@@ -94,6 +118,7 @@ class RoleAssigner {
     return absl::InvalidArgumentError(absl::StrCat(sheet_.file().path, ": ", parts...));
   }
   std::string HowToName() const {
+    if (sheet_.file().is_shard) return "name it in data.answer_columns, or with --answer";
     return absl::StrCat("set data.path to ", sheet_.file().path, "#COLUMN");
   }
 
@@ -108,21 +133,41 @@ class RoleAssigner {
     std::erase_if(open_, [&](size_t column) { return closed.contains(column); });
   }
 
+  Columns WithoutAnswers(Columns columns) const {
+    std::erase_if(columns, [&](size_t c) { return absl::c_linear_search(roles_.answers, c); });
+    return columns;
+  }
+
+  absl::StatusOr<Columns> IgnoredColumns() const {
+    std::set<absl::string_view> names;
+    for (const std::string& name : request_.ignored) {
+      const std::optional<size_t> column = sheet_.Find(name);
+      if (!column) {
+        return Refuse("has no column ", name, " (its columns are ", ShownColumns(sheet_),
+                      "); correct data.ignored_columns");
+      }
+      names.insert(Name(*column));
+    }
+    return Open([&](size_t c) { return names.contains(Name(c)); });
+  }
+
   bool IsSplitNames(size_t c) const { return profiles_[c].names_splits && !profiles_[c].empty(); }
   bool CountsRows(size_t c) const {
     return profiles_[c].counts_rows && profiles_[c].numbers >= kMinCountedRows;
   }
   bool MayBeAnswer(size_t c) const {
-    return !profiles_[c].empty() && !IsSplitNames(c) && !NamesRowIndex(Name(c)) &&
-           (!NamesIdentifier(Name(c)) || MayNameAnswer(Name(c)));
+    if (profiles_[c].empty() || IsSplitNames(c) || Name(c).empty()) return false;
+    return !reads_names_ ||
+           (!NamesRowIndex(Name(c)) && (!NamesIdentifier(Name(c)) || MayNameAnswer(Name(c))));
   }
 
   absl::StatusOr<Columns> ChooseAnswers() {
     const std::vector<std::string>& known = request_.known_answers;
     const auto is_column = [&](const std::string& name) { return sheet_.Find(name).has_value(); };
+    const bool is_open = request_.answer.empty() && request_.answers.empty();
     if (!sheet_.has_header() || absl::c_none_of(known, is_column))
-      return request_.answer.empty() ? FindAnswers() : NamedAnswers();
-    if (request_.answer.empty()) return FindColumns(sheet_, known);
+      return is_open ? FindAnswers() : NamedAnswers();
+    if (is_open) return FindColumns(sheet_, known);
     GG_ASSIGN_OR_RETURN(const Columns named, NamedAnswers());
     if (named.size() != known.size()) {
       return Refuse("the model answers ", FirstNames(known, kShownColumns),
@@ -135,7 +180,9 @@ class RoleAssigner {
   absl::StatusOr<Columns> NamedAnswers() const {
     const bool whole = sheet_.Find(request_.answer).has_value();
     Columns answers;
-    for (const std::string& name : SplitLabelList(request_.answer, whole ? "" : ",")) {
+    for (const std::string& name : request_.answer.empty()
+                                       ? request_.answers
+                                       : SplitLabelList(request_.answer, whole ? "" : ",")) {
       std::optional<size_t> column = sheet_.Find(name);
       if (size_t number = 0; !column && absl::SimpleAtoi(name, &number) && number > 0 &&
                              number <= profiles_.size() && !sheet_.file().converted) {
@@ -147,7 +194,7 @@ class RoleAssigner {
             "has no column ", name,
             others.empty() ? "; add it" : "; name one of " + FirstNames(Names(others), 16));
       }
-      if (!absl::c_linear_search(open_, *column))
+      if (absl::c_linear_search(roles_.features, *column))
         return Refuse("the column ", name, " is an input of the model; name another answer");
       answers.push_back(*column);
     }
@@ -158,12 +205,14 @@ class RoleAssigner {
   // Those whose names leave no doubt.
   Columns CertainAnswers() const {
     for (const absl::string_view header : kAnswerHeaders) {
+      if (!reads_names_) break;
       const Columns named = Open([&](size_t c) { return ColumnKey(Name(c)) == header; });
       if (!named.empty()) return {named[0]};
     }
     const Columns declared =
         Open([&](size_t c) { return absl::c_linear_search(request_.class_columns, Name(c)); });
     if (declared.size() == 1) return declared;
+    if (!reads_names_) return {};
     // Beside an x, a y may be a coordinate.
     const Columns y = Open([&](size_t c) { return ColumnKey(Name(c)) == "y"; });
     return y.size() == 1 && (y[0] == open_.back() || !sheet_.Find("x")) ? y : Columns();
@@ -181,12 +230,12 @@ class RoleAssigner {
     }
     const Columns family = among([&](size_t c) {
       const std::vector<std::string> words = WordsOf(Name(c));
-      return profiles_[c].numeric() && words.size() == 2 &&
+      return reads_names_ && profiles_[c].numeric() && words.size() == 2 &&
              (HasWord(words[0], {"label", "labels", "target"}) ||
               (words[0] == "y" && IsDigits(words[1])));
     });
     if (family.size() > 1 && family.size() < candidates.size()) return {family, "of their names"};
-    const Columns named = among([&](size_t c) { return MayNameAnswer(Name(c)); });
+    const Columns named = among([&](size_t c) { return reads_names_ && MayNameAnswer(Name(c)); });
     if (named.size() == 1) return {named, "of its name"};
     if (!request_.wants_features) {
       const Columns flags = among([&](size_t c) { return profiles_[c].flags; });
@@ -194,14 +243,16 @@ class RoleAssigner {
     }
     const Columns texts = among([&](size_t c) { return !profiles_[c].numeric(); });
     if (!sheet_.has_header() && texts.size() == 1) return {texts, "it alone holds text"};
-    if (profiles_[candidates.back()].constant) return {};
-    return {{candidates.back()}, "it is the last"};
+    const Columns own = among([&](size_t c) { return c < sheet_.own_columns(); });
+    if (own.empty() || (reads_names_ && profiles_[own.back()].constant)) return {};
+    return {{own.back()}, "it is the last"};
   }
 
   absl::StatusOr<Columns> FindAnswers() {
     if (Columns certain = CertainAnswers(); !certain.empty()) return certain;
     const Columns candidates = Open([&](size_t c) { return MayBeAnswer(c); });
-    if (candidates.empty()) return Refuse("has no column for the answer; add one named label");
+    if (candidates.empty())
+      return Refuse("has no column for the answer; add one, or ", HowToName());
     const bool inputs_known = !request_.wants_features || !request_.features.empty();
     if (candidates.size() == 1 && inputs_known) return candidates;
     const auto [answers, why] = LikelyAnswers(candidates);
@@ -226,12 +277,19 @@ class RoleAssigner {
                           [&](size_t answer) { return StemOfColumn(Name(answer)) == stem; });
   }
 
+  void NoteColumns(const Columns& columns, const std::string& why) {
+    for (const std::string& name : Names(columns))
+      NoteSkipped(roles_.report, absl::StrCat(sheet_.file().path, "#", name), why);
+  }
+
   // Warns unless `remedy` is empty.
   void Skip(const Columns& columns, const std::string& why, const std::string& remedy) {
     if (columns.empty()) return;
     const std::vector<std::string> names = Names(columns);
-    for (const std::string& name : names)
-      NoteSkipped(roles_.report, absl::StrCat(sheet_.file().path, "#", name), why);
+    NoteColumns(columns, why);
+    for (const size_t c : columns) {
+      if (!Name(c).empty()) roles_.report.ignored_columns.push_back(Name(c));
+    }
     Close(columns);
     if (remedy.empty()) return;
     const ColumnProfile::Example& cell = profiles_[columns[0]].any;
@@ -246,13 +304,17 @@ class RoleAssigner {
     const Columns images = Open([&](size_t c) { return HasImageExtension(profiles_[c].any.text); });
     Skip(Open([&](size_t c) { return profiles_[c].empty(); }), "an empty column", "");
     Skip(Open([&](size_t c) {
+           if (!reads_names_) return c == 0 && Name(c).empty();
            return NamesRowIndex(Name(c)) && (c == 0 || !ColumnKey(Name(c)).empty());
          }),
          "an index", "");
     Skip(Open([&](size_t c) { return Name(c).empty(); }), "no name", "to use it, name it");
-    Skip(Open([&](size_t c) { return RestatesAnswer(c); }), "named like an answer",
-         "if it does not give the answer away, rename it to use it");
-    Skip(Open([&](size_t c) { return NamesIdentifier(Name(c)); }), "an ID", "to use it, rename it");
+    if (reads_names_) {
+      const std::string remedy =
+          "a job with data.answer_columns uses it unless it is in data.ignored_columns";
+      Skip(Open([&](size_t c) { return RestatesAnswer(c); }), "named like an answer", remedy);
+      Skip(Open([&](size_t c) { return NamesIdentifier(Name(c)); }), "an ID", remedy);
+    }
     Skip(Open([&](size_t c) { return !profiles_[c].numeric(); }), "text",
          "to use it, write numbers; pandas.get_dummies does that for categories");
     const Columns counters = Open([&](size_t c) { return CountsRows(c); });
@@ -269,8 +331,7 @@ class RoleAssigner {
     }
     if (!open_.empty()) return absl::OkStatus();
     return Refuse(
-        "has no column of numbers to use as inputs (its columns are ",
-        FirstNames(sheet_.names(), kShownColumns),
+        "has no column of numbers to use as inputs (its columns are ", ShownColumns(sheet_),
         "); if it labels images, unpack them beside or below it; if it holds sentences, save their "
         "token IDs with numpy.savez(FILE, input_ids=ids, labels=labels)");
   }
@@ -279,6 +340,7 @@ class RoleAssigner {
   const std::vector<ColumnProfile>& profiles_;
   const Sheet* const test_;
   const ColumnRequest& request_;
+  const bool reads_names_, skips_index_;
   Columns open_;  // without a role so far, in ascending order
   ColumnRoles roles_;
 };
@@ -299,8 +361,8 @@ absl::StatusOr<std::vector<size_t>> FindColumns(const Sheet& sheet,
     if (!column) {
       return absl::InvalidArgumentError(
           absl::StrCat(sheet.file().path, ": has no column ", names[i], " (its columns are ",
-                       FirstNames(sheet.names(), kShownColumns),
-                       "); give it a header with the columns ", FirstNames(names, kShownColumns)));
+                       ShownColumns(sheet), "); give it a header with the columns ",
+                       FirstNames(names, kShownColumns)));
     }
     if (by_name.count(names[i]) > 1) {
       return absl::InvalidArgumentError(absl::StrCat(
@@ -314,7 +376,18 @@ absl::StatusOr<std::vector<size_t>> FindColumns(const Sheet& sheet,
 absl::StatusOr<ColumnRoles> AssignColumnRoles(const Sheet& sheet,
                                               const std::vector<ColumnProfile>& profiles,
                                               const Sheet* test, const ColumnRequest& request) {
-  return RoleAssigner(sheet, profiles, test, request).Run();
+  const auto assign = [&](ColumnNames names) {
+    return RoleAssigner(sheet, profiles, test, request, names).Run();
+  };
+  if (request.names != ColumnNames::kChecked) return assign(request.names);
+  GG_ASSIGN_OR_RETURN(ColumnRoles stored, assign(ColumnNames::kStored));
+  const absl::StatusOr<ColumnRoles> nameless = assign(ColumnNames::kIgnored);
+  if (nameless.ok() && nameless->features == stored.features &&
+      nameless->answers == stored.answers && !sheet.header_is_guessed()) {
+    return stored;
+  }
+  GG_ASSIGN_OR_RETURN(const ColumnRoles guessed, assign(ColumnNames::kGuessed));
+  return RefuseOpenColumns(sheet.file().path, guessed.report);
 }
 
 }  // namespace gg

@@ -15,19 +15,31 @@
 
 namespace gg {
 
+// What the meaning of a column's name, such as "id" or "label", may decide.
+enum class ColumnNames {
+  kIgnored,  // nothing
+  kChecked,  // nothing, and the table is refused if kStored would read other columns
+  kGuessed,  // all that the request leaves open
+  kStored,   // likewise, but index_columns are ordinary ones, as for the checkpoints of 0.6.0
+};
+
 struct ColumnRequest {
   bool wants_features = true;
   bool wants_answers = true;
-  std::string answer = {};                      // as after the # of data.path; "": the table tells
+  ColumnNames names = ColumnNames::kGuessed;
+  std::string answer = {};                      // as after the # of data.path; it wins
+  std::vector<std::string> answers = {};        // data.answer_columns; none: the table tells
+  std::vector<std::string> ignored = {};        // data.ignored_columns
   std::vector<std::string> features = {};       // exactly these; none: the table tells
   std::vector<std::string> known_answers = {};  // as OpenOptions::answer_names
   std::vector<std::string> class_columns = {};  // those that the format declares as classes
+  std::vector<std::string> index_columns = {};  // those that it declares as the index
 };
 
 struct ColumnRoles {
   std::vector<size_t> features, answers;
   std::optional<size_t> split;  // it holds "train" and "test"
-  FoundData report;             // warnings, and the columns that are not used
+  FoundData report;             // warnings, skipped columns, and the fields for a job
 };
 
 // `test` is a sheet of another split, or null. The one column that it lacks may be the answer.

@@ -14,7 +14,8 @@ namespace {
 absl::StatusOr<TableSamples> ReadCsvFiles(const std::vector<SheetFile>& files,
                                           const TableRequest& request, const OpenOptions& options) {
   const auto text = [&](size_t i) -> absl::StatusOr<std::string> {
-    if (!HasEnding(files[i].path, {".jsonl", ".ndjson"})) return ReadTableText(files[i].path);
+    if (!HasEnding(files[i].path, {".jsonl", ".ndjson"}))
+      return ReadTableText(files[i].path, options.encoding);
     return absl::InvalidArgumentError(
         files[i].path +
         ": JSON Lines can only label images; unpack those beside it, or save its numbers as CSV");
@@ -38,8 +39,7 @@ absl::StatusOr<FoundData> OpenCsv(const DataSpec& spec, const OpenOptions& optio
 
 absl::StatusOr<std::shared_ptr<const Dataset>> OpenCsvInputs(const std::vector<std::string>& paths,
                                                              const OpenOptions& options) {
-  std::vector<SheetFile> files;
-  for (const std::string& path : paths) files.push_back({.path = path});
+  const std::vector<SheetFile> files = InputFiles(paths, TableKind::kCsv, options);
   const TableRequest request = {
       .columns = {.wants_answers = false, .features = options.feature_names}};
   GG_ASSIGN_OR_RETURN(const TableSamples samples, ReadCsvFiles(files, request, options));

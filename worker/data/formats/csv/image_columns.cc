@@ -19,17 +19,21 @@ constexpr uint64_t kGlancedTableBytes = 256 << 10;
 // A text that comes so often is a category, and not the name of an image.
 constexpr int64_t kMinCategoryRepeats = 4;
 
-absl::StatusOr<Sheet> FirstRowsOf(const std::string& path) {
+absl::StatusOr<std::string> FirstLinesOf(const std::string& path, const std::string& encoding) {
   GG_ASSIGN_OR_RETURN(const auto file, DataFile::Open(path));
   std::string bytes(std::min(file->size(), kGlancedTableBytes), '\0');
   GG_RETURN_IF_ERROR(file->ReadAt(0, {reinterpret_cast<uint8_t*>(bytes.data()), bytes.size()}));
-  GG_ASSIGN_OR_RETURN(std::string text, DecodeTableText(std::move(bytes)));
-  if (file->size() > kGlancedTableBytes) text.resize(text.rfind('\n') + 1);
-  return Sheet::Parse({.path = path}, std::move(text));
+  absl::StatusOr<std::string> text = DecodeTableText(bytes, encoding);
+  if (file->size() == bytes.size()) return text;
+  // The bytes may end inside a character.
+  for (size_t cut = 1; !text.ok() && cut < 4; ++cut)
+    text = DecodeTableText(bytes.substr(0, bytes.size() - cut), encoding);
+  if (text.ok()) text->resize(text->rfind('\n') + 1);
+  return text;
 }
 
-absl::StatusOr<bool> FindImageColumn(const std::string& path) {
-  GG_ASSIGN_OR_RETURN(const Sheet sheet, FirstRowsOf(path));
+absl::StatusOr<bool> FindImageColumn(const std::string& path, const std::string& text) {
+  GG_ASSIGN_OR_RETURN(const Sheet sheet, Sheet::Parse({.path = path}, text));
   GG_ASSIGN_OR_RETURN(const std::vector<ColumnProfile> profiles, ProfileColumns(sheet, {}));
   std::vector<std::set<std::string>> texts(profiles.size());
   std::set<std::string> first_cells;
@@ -59,8 +63,9 @@ absl::StatusOr<bool> FindImageColumn(const std::string& path) {
 
 }  // namespace
 
-bool MayHaveImageColumn(const std::string& path) {
-  return FindImageColumn(path).value_or(true);
+bool MayHaveImageColumn(const std::string& path, const std::string& encoding) {
+  const absl::StatusOr<std::string> text = FirstLinesOf(path, encoding);
+  return text.ok() && FindImageColumn(path, *text).value_or(true);
 }
 
 }  // namespace gg

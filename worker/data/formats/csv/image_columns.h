@@ -10,8 +10,8 @@
 
 namespace gg {
 
-// From the first rows of the file. It is true in case of doubt, and if the file cannot be read.
-bool MayHaveImageColumn(const std::string& path);
+// From the first rows of the file. It is true in case of doubt, and false if the file is no text.
+bool MayHaveImageColumn(const std::string& path, const std::string& encoding = "");
 
 }  // namespace gg
 

@@ -42,18 +42,25 @@ class NumberTableReader {
       : request_(request), options_(options), append_(append) {}
 
   absl::StatusOr<NumberTable> Run(const std::vector<Sheet>& sheets) {
+    const auto is_used = [](const Sheet& sheet) {
+      return sheet.has_rows() || !sheet.file().is_shard;
+    };
+    const Sheet& first =
+        absl::c_any_of(sheets, is_used) ? *absl::c_find_if(sheets, is_used) : sheets[0];
     for (size_t i = 0; i < sheets.size(); ++i) {
       const Sheet& sheet = sheets[i];
+      if (&sheet != &first && !is_used(sheet)) continue;
       GG_ASSIGN_OR_RETURN(const auto profiles, ProfileColumns(sheet, options_));
-      if (i == 0) GG_RETURN_IF_ERROR(AssignRoles(sheets, profiles));
-      if (IsEvaluation(sheet.file().split) && !HasAnswers(sheet, sheets[0], profiles)) {
+      if (&sheet == &first) GG_RETURN_IF_ERROR(AssignRoles(sheets, first, profiles));
+      GG_RETURN_IF_ERROR(CheckShard(sheet, first));
+      if (IsEvaluation(sheet.file().split) && !HasAnswers(sheet, first, profiles)) {
         WarnOfData(table_.report,
                    absl::StrCat(sheet.file().path, ": is not used, because it has no values of ",
                                 FirstNames(table_.answer_names, 4)),
                    "to evaluate on it, add the answers");
         continue;
       }
-      GG_ASSIGN_OR_RETURN(const SheetPlan plan, PlanOf(sheet, sheets[0], profiles));
+      GG_ASSIGN_OR_RETURN(const SheetPlan plan, PlanOf(sheet, first, profiles));
       GG_RETURN_IF_ERROR(sheet.ForEachRow(
           [&](const TableRow& row) { return AddRow(sheet, static_cast<uint32_t>(i), plan, row); }));
     }
@@ -63,10 +70,28 @@ class NumberTableReader {
   }
 
  private:
-  absl::Status AssignRoles(const std::vector<Sheet>& sheets,
-                           const std::vector<ColumnProfile>& profiles) {
-    const Sheet& sheet = sheets[0];
+  // Numbered CSV files may as well be different tables.
+  static absl::Status CheckShard(const Sheet& sheet, const Sheet& first) {
+    const SheetFile& file = sheet.file();
+    if (!file.is_shard || file.converted || IsEvaluation(file.split) ||
+        absl::c_is_permutation(sheet.names(), first.names())) {
+      return absl::OkStatus();
+    }
+    return absl::InvalidArgumentError(
+        absl::StrCat(file.path, ": has other columns than ", first.file().path,
+                     "; give all shards the same header, or set data.path to one table"));
+  }
+
+  absl::Status AssignRoles(const std::vector<Sheet>& sheets, const Sheet& sheet,
+                           std::vector<ColumnProfile> profiles) {
     const Sheet* const test = IsEvaluation(sheets.back().file().split) ? &sheets.back() : nullptr;
+    // One shard shows only one value of a partition, and env=dev beside env=prod is no split.
+    for (const Sheet& other : sheets) {
+      for (const auto& [key, value] : other.file().partitions) {
+        const std::optional<size_t> column = sheet.Find(key);
+        if (column && !SplitNamed(value)) profiles[*column].names_splits = false;
+      }
+    }
     GG_ASSIGN_OR_RETURN(roles_, AssignColumnRoles(sheet, profiles, test, request_.columns));
     table_.report = std::move(roles_.report);
     for (const size_t c : roles_.features) table_.feature_names.push_back(sheet.names()[c]);
@@ -122,10 +147,16 @@ class NumberTableReader {
   absl::StatusOr<double> IndexOfText(const Sheet& sheet, const TableRow& row, size_t column) {
     absl::string_view cell = row[column];
     if (cell.empty() && request_.empty_is_label_list) cell = kEmptyLabelList;
-    if (IsMissingValue(cell))
+    if (cell.empty()) {
       return absl::InvalidArgumentError(
           sheet.Where(row.line, column) +
           ": the answer is missing (with data.task: labels, an empty cell has no label)");
+    }
+    if (!sheet.file().converted && IsMissingValue(cell)) {
+      return absl::InvalidArgumentError(
+          absl::StrCat(sheet.Where(row.line, column), ": \"", cell,
+                       "\" says that the answer is missing (if it is a class, rename it)"));
+    }
     const auto [entry, added] = text_indexes_.try_emplace(std::string(cell), text_indexes_.size());
     if (added) table_.answer_texts.push_back(entry->first);
     return static_cast<double>(entry->second);

@@ -38,7 +38,7 @@ struct NumberTable {
   std::vector<std::string> answer_texts;  // distinct; none if the answers are numbers
   bool integer_features = false;
   uint64_t checksum = 0;  // of the inputs
-  FoundData report;       // warnings, and the columns that are not used
+  FoundData report;       // as ColumnRoles::report
 };
 
 // Passes the inputs of each row to `append`, as floats. At least one row is for training. A test

@@ -39,12 +39,23 @@ bool IsTotalsRow(const TableRow& row) {
          HasWord(words.back(), {"total", "totals", "subtotal", "sum", "average", "mean"});
 }
 
-SheetRows HeadOfSheet(absl::string_view text, char delimiter) {
-  RowReader reader(text, delimiter, kMaxSheetColumns);
+struct SheetHead {
   SheetRows rows;
-  for (TableRow row; rows.size() < kSheetHeadRows && reader.Next(row).value_or(false);)
-    rows.push_back(row);
-  return rows;
+  absl::Status status;       // why there are no more
+  bool is_too_wide = false;  // the last row is, and has been cut
+};
+
+SheetHead HeadOfSheet(absl::string_view text, char delimiter) {
+  RowReader reader(text, delimiter, kMaxSheetColumns);
+  SheetHead head;
+  for (TableRow row; head.rows.size() < kSheetHeadRows && head.status.ok();) {
+    const absl::StatusOr<bool> more = reader.Next(row);
+    head.status = more.status();
+    head.is_too_wide = row.cells.size() > kMaxSheetColumns;
+    if (!more.value_or(head.is_too_wide)) break;
+    head.rows.push_back(row);
+  }
+  return head;
 }
 
 // The right delimiter yields the most numbers, and leaves no other one beside a number.
@@ -53,7 +64,8 @@ char FindSheetDelimiter(absl::string_view text) {
   char best = kWholeLines;
   for (const char delimiter : {'\t', ';', '|', ',', kSpaces}) {
     if (delimiter == kSpaces && best_score) break;
-    const SheetRows rows = HeadOfSheet(text, delimiter);
+    const auto [rows, status, is_too_wide] = HeadOfSheet(text, delimiter);
+    if (is_too_wide) return delimiter;
     size_t divided = 0;
     int64_t score = 0;
     for (const TableRow& row : rows) {
@@ -80,21 +92,24 @@ size_t UsualWidth(const SheetRows& rows) {
   return usual;
 }
 
-// Some headers are numbers: 0, 1, 2 from pandas, or wavelengths beside a "label".
-bool IsHeaderOfNumbers(const TableRow& row) {
+// pandas names columns 0, 1, 2.
+bool CountsColumns(const TableRow& row) {
   int64_t next = 0;
-  bool counts = true;
-  for (const std::string& cell : row.cells) {
-    if (absl::EqualsIgnoreCase(cell, "label") || absl::EqualsIgnoreCase(cell, "class") ||
-        absl::EqualsIgnoreCase(cell, "target"))
-      return true;
-    if (IsNumberCell(cell)) counts = counts && cell == absl::StrCat(next++);
-  }
+  const bool counts = absl::c_all_of(row.cells, [&](const std::string& cell) {
+    return !IsNumberCell(cell) || cell == absl::StrCat(next++);
+  });
   return counts && next >= 3;
 }
 
+bool HoldsAnyName(const TableRow& row, const std::vector<std::string>& names) {
+  return absl::c_any_of(names, [&](const std::string& name) {
+    const auto is_name = [&](const auto& cell) { return absl::EqualsIgnoreCase(cell, name); };
+    return !name.empty() && !IsNumberCell(name) && absl::c_any_of(row.cells, is_name);
+  });
+}
+
 // The index of the first row that has numbers where the later rows have them.
-size_t FirstDataRow(const SheetRows& rows, size_t width) {
+std::optional<size_t> FirstRowOfNumbers(const SheetRows& rows, size_t width) {
   const absl::Span<const TableRow> later = absl::MakeConstSpan(rows).subspan(rows.size() / 2);
   std::vector<size_t> numeric;
   for (size_t column = 0; column < width; ++column) {
@@ -102,14 +117,13 @@ size_t FirstDataRow(const SheetRows& rows, size_t width) {
         absl::c_count_if(later, [&](const TableRow& row) { return IsNumberCell(row[column]); });
     if (2 * numbers >= std::ssize(later)) numeric.push_back(column);
   }
-  if (numeric.empty()) return 1;
+  if (numeric.empty()) return std::nullopt;
   const auto first = absl::c_find_if(rows, [&](const TableRow& row) {
     const auto numbers = absl::c_count_if(numeric, [&](size_t c) { return IsNumberCell(row[c]); });
     return 2 * numbers > std::ssize(numeric) && !IsCommentRow(row);
   });
-  if (first == rows.end()) return 1;
-  const bool below_header = first != rows.begin() && (first - 1)->cells.size() >= width;
-  return static_cast<size_t>(first - rows.begin()) + (!below_header && IsHeaderOfNumbers(*first));
+  if (first == rows.end()) return std::nullopt;
+  return static_cast<size_t>(first - rows.begin());
 }
 
 // Titles are shorter than the header, and a row of units follows it. Null if there is none.
@@ -133,33 +147,53 @@ std::string SheetFile::Where(int64_t line) const {
   return converted ? absl::StrCat(path, ": row ", line - 2) : absl::StrCat(path, ": line ", line);
 }
 
-absl::StatusOr<Sheet> Sheet::Parse(SheetFile file, std::string text) {
+absl::StatusOr<Sheet> Sheet::Parse(SheetFile file, std::string text,
+                                   const std::vector<std::string>& known_names, bool reads_names) {
   Sheet sheet;
   sheet.file_ = std::move(file);
   sheet.text_ = std::move(text);
   if (!sheet.file_.converted) sheet.delimiter_ = FindSheetDelimiter(sheet.text_);
-  const SheetRows rows = HeadOfSheet(sheet.text_, sheet.delimiter_);
-  if (rows.empty()) {
-    GG_RETURN_IF_ERROR(sheet.ForEachRow([](const TableRow&) { return absl::OkStatus(); }));
+  const auto [rows, status, is_too_wide] = HeadOfSheet(sheet.text_, sheet.delimiter_);
+  if (rows.empty() || is_too_wide) {
+    GG_RETURN_IF_ERROR(Annotate(status, sheet.file_.path));
+    if (sheet.file_.is_shard) return sheet;
     return absl::InvalidArgumentError(sheet.file_.path + ": is empty; fetch or save it again");
   }
   const size_t width = UsualWidth(rows);
-  const size_t first = sheet.file_.converted ? 1 : FirstDataRow(rows, width);
+  const std::optional<size_t> numbers =
+      sheet.file_.converted ? std::nullopt : FirstRowOfNumbers(rows, width);
+  size_t first = numbers.value_or(1);
+  // Some headers are numbers, such as wavelengths beside the answer's name.
+  if (numbers && (first == 0 || rows[first - 1].cells.size() < width)) {
+    const bool is_header = CountsColumns(rows[first]) || HoldsAnyName(rows[first], known_names);
+    sheet.header_is_guessed_ =
+        !is_header && reads_names && HoldsAnyName(rows[first], {"label", "class", "target"});
+    if (is_header || sheet.header_is_guessed_) ++first;
+  }
   const TableRow* const header = HeaderAmong(absl::MakeConstSpan(rows).first(first), width);
-  if (header == nullptr) {
-    sheet.first_line_ = rows[std::min(first, rows.size() - 1)].line;
-    for (size_t column = 1; column <= width; ++column) sheet.names_.push_back(absl::StrCat(column));
-    return sheet;
-  }
-  sheet.header_ = *header;
-  sheet.first_line_ = header->line + 1;
-  sheet.names_ = header->cells;
-  if (IsCommentRow(*header)) {  // as numpy.savetxt writes it
-    sheet.names_[0] = std::string(absl::StripLeadingAsciiWhitespace((*header)[0].substr(1)));
-  }
-  if (sheet.delimiter_ == kSpaces && sheet.names_[0] == "#")
-    sheet.names_.erase(sheet.names_.begin());
+  sheet.first_line_ =
+      header != nullptr ? header->line + 1 : rows[std::min(first, rows.size() - 1)].line;
+  sheet.has_rows_ = rows.back().line >= sheet.first_line_ || !status.ok();
+  sheet.NameColumns(header, width);
   return sheet;
+}
+
+void Sheet::NameColumns(const TableRow* header, size_t width) {
+  if (header == nullptr) {
+    for (size_t column = 1; column <= width; ++column) names_.push_back(absl::StrCat(column));
+  } else {
+    header_ = *header;
+    names_ = header->cells;
+    if (IsCommentRow(*header)) {  // as numpy.savetxt writes it
+      names_[0] = std::string(absl::StripLeadingAsciiWhitespace((*header)[0].substr(1)));
+    }
+    if (delimiter_ == kSpaces && names_[0] == "#") names_.erase(names_.begin());
+  }
+  for (const auto& [key, value] : file_.partitions) {
+    if (absl::c_linear_search(names_, key)) continue;  // Polars keeps it in the file too.
+    names_.push_back(key);
+    partition_cells_.push_back(value);
+  }
 }
 
 std::optional<size_t> Sheet::Find(const std::string& name) const {
@@ -181,19 +215,23 @@ absl::Status Sheet::ForEachRow(absl::FunctionRef<absl::Status(const TableRow&)> 
   RowReader reader(text_, delimiter_, kMaxSheetColumns);
   // A row that begins with "Total" waits, because it counts unless it is the last and only one.
   std::optional<TableRow> waiting;
-  bool totals_seen = file_.converted;
+  bool totals_seen = file_.converted || file_.is_shard;
   for (TableRow row;;) {
     const absl::StatusOr<bool> more = reader.Next(row);
     GG_RETURN_IF_ERROR(Annotate(more.status(), file_.path));
     if (!*more) return absl::OkStatus();
-    if (row.line < first_line_ || (IsCommentRow(row) && row.cells.size() != names_.size()) ||
+    if (row.line < first_line_ || (IsCommentRow(row) && row.cells.size() != own_columns()) ||
         (row.cells == header_.cells && !absl::c_all_of(row.cells, IsNumberCell))) {
       continue;
     }
-    if (row.cells.size() > names_.size()) {
+    if (row.cells.size() > own_columns()) {
       return absl::InvalidArgumentError(absl::StrCat(
           file_.Where(row.line), ": has ", row.cells.size(), " cells, but the table has ",
-          names_.size(), " columns; quote a cell that holds the delimiter, or add to the header"));
+          own_columns(), " columns; quote a cell that holds the delimiter, or add to the header"));
+    }
+    if (!partition_cells_.empty()) {
+      row.cells.resize(own_columns());
+      absl::c_copy(partition_cells_, std::back_inserter(row.cells));
     }
     if (waiting) GG_RETURN_IF_ERROR(visit(*std::exchange(waiting, std::nullopt)));
     if (!totals_seen && IsTotalsRow(row)) {

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
@@ -21,8 +22,12 @@ namespace gg {
 struct SheetFile {
   std::string path;
   SplitWord split = SplitWord::kTrain;
-  // A program has written the text for this file: commas, a header, and then one line a row.
+  // A program has written the text for this file: commas, a header, and then one line a row. Only
+  // an empty cell is a missing value there.
   bool converted = false;
+  bool is_shard = false;  // one of several files of its split, so it may have no rows
+  // Further columns, from its directories: "year=2020" gives each row the year 2020.
+  std::vector<std::pair<std::string, std::string>> partitions = {};
 
   // "/data/a.csv: line 7", or for a converted file "/data/a.parquet: row 5".
   std::string Where(int64_t line) const;
@@ -30,12 +35,19 @@ struct SheetFile {
 
 class Sheet {
  public:
-  // `text` is decoded.
-  static absl::StatusOr<Sheet> Parse(SheetFile file, std::string text);
+  // `text` is decoded. A first row of numbers is the header if one of `known_names` is among them,
+  // or with `reads_names` a word such as "label".
+  static absl::StatusOr<Sheet> Parse(SheetFile file, std::string text,
+                                     const std::vector<std::string>& known_names = {},
+                                     bool reads_names = true);
 
   const SheetFile& file() const { return file_; }
   char delimiter() const { return delimiter_; }
   bool has_header() const { return !header_.cells.empty(); }
+  bool header_is_guessed() const { return header_is_guessed_; }  // from a word in it
+  bool has_rows() const { return has_rows_; }
+  // The columns in the file itself. Those of its partitions follow them.
+  size_t own_columns() const { return names_.size() - partition_cells_.size(); }
   // By column. Without a header they are "1", "2" and so on; in a header they may be "".
   const std::vector<std::string>& names() const { return names_; }
   // The column of that name; failing that, of that name in another letter case or spacing.
@@ -48,13 +60,17 @@ class Sheet {
 
  private:
   Sheet() = default;
+  // `header` is null if there is none.
+  void NameColumns(const TableRow* header, size_t width);
 
   SheetFile file_;
   std::string text_;
   char delimiter_ = ',';
   TableRow header_;  // without cells if there is none
   int64_t first_line_ = 0;
+  bool header_is_guessed_ = false, has_rows_ = false;
   std::vector<std::string> names_;
+  std::vector<std::string> partition_cells_;
 };
 
 }  // namespace gg

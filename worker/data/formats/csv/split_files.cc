@@ -3,13 +3,19 @@
 
 #include <filesystem>
 #include <map>
+#include <optional>
 #include <set>
 #include <utility>
 
 #include "absl/algorithm/container.h"
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
 #include "core/first_names.h"
 #include "core/status.h"
+#include "core/utf8.h"
+#include "worker/data/formats/cache_file.h"
 #include "worker/data/formats/listing.h"
 #include "worker/data/formats/name_words.h"
 #include "worker/data/formats/shard_count.h"
@@ -18,6 +24,10 @@ namespace gg {
 namespace {
 
 using SheetFiles = std::vector<SheetFile>;
+using Partition = std::pair<std::string, std::string>;
+
+// Ends a cycle of links.
+constexpr int kMaxPartitionDepth = 8;
 
 absl::string_view StemOfTable(absl::string_view path) {
   const absl::string_view name = BaseName(path);
@@ -30,13 +40,87 @@ SheetFile TableFileAt(std::string path, TableKind kind, SplitWord of_directory) 
           kind == TableKind::kParquet};
 }
 
-// What the shards of one split share: "train-00001-of-00004", "part-7" and "0000" without numbers.
-std::string ShardFamilyOf(const SheetFile& file) {
+// The key and value of a directory such as "city=New%20York", as Hive, Spark and pyarrow name it.
+std::optional<Partition> PartitionNamed(absl::string_view name) {
+  const size_t equals = name.find('=');
+  if (equals == 0 || equals == name.npos) return std::nullopt;
+  const auto unescaped = [](absl::string_view text) {
+    std::string plain;
+    for (size_t i = 0; i < text.size(); ++i) {
+      const absl::string_view hex = text.substr(i + 1, 2);
+      const bool escape =
+          text[i] == '%' && hex.size() == 2 && absl::c_all_of(hex, absl::ascii_isxdigit);
+      plain += escape ? static_cast<char>(std::stoi(std::string(hex), nullptr, 16)) : text[i];
+      if (escape) i += 2;
+    }
+    return ValidUtf8(plain);
+  };
+  const absl::string_view value = name.substr(equals + 1);
+  return Partition(unescaped(name.substr(0, equals)),
+                   value == "__HIVE_DEFAULT_PARTITION__" ? "" : unescaped(value));
+}
+
+// "train", the hub's "partial-train", and Spark's "train.parquet".
+bool IsSplitDirectoryName(absl::string_view name) {
+  absl::ConsumePrefix(&name, "partial-");
+  if (HasEnding(name, {".csv", ".tsv", ".parquet"})) name = StemOfTable(name);
+  return SplitNamed(name) && IsStorageName(name);
+}
+
+// `place` is a directory, with the split and the partitions that its path gives.
+void AddTableFiles(const SheetFile& place, TableKind kind, int depth, SheetFiles& files) {
+  const Listing listing = ListDirectory(place.path, ListingExtent::kWhole).value_or(Listing());
+  const size_t before = files.size();
+  for (const std::string& name : listing.files) {
+    const bool fits =
+        kind == TableKind::kCsv ? HasEnding(name, {".csv", ".tsv"}) : HasEnding(name, {".parquet"});
+    if (!fits || HasWord(name, {"submission", "samplesubmission", "predictions"})) continue;
+    files.push_back(TableFileAt(PathIn(place.path, name), kind, place.split));
+    files.back().partitions = place.partitions;
+  }
+  const bool has_tables = files.size() > before;
+  for (const std::string& name : listing.directories) {
+    SheetFile below = place;
+    below.path = PathIn(place.path, name);
+    const std::optional<Partition> partition = PartitionNamed(name);
+    if (place.split == SplitWord::kNone && IsSplitDirectoryName(name)) {
+      below.split = LastSplitWord(name);
+    } else if (partition && !has_tables && depth < kMaxPartitionDepth) {
+      below.partitions.push_back(*partition);
+    } else {
+      continue;
+    }
+    AddTableFiles(below, kind, depth + 1, files);
+  }
+}
+
+// pyarrow and Polars begin the names of their files with a GUID.
+bool BeginsWithGuid(absl::string_view stem) {
+  return std::min(stem.find_first_not_of("0123456789abcdef-"), stem.size()) >= 32;
+}
+
+// The text before the first number: "train-00001-of-00004", "part-7" and "0000" are numbered.
+std::optional<absl::string_view> PrefixOfNumbered(absl::string_view stem) {
+  const size_t number = BeginsWithGuid(stem) ? 0 : stem.find_first_of("0123456789");
+  return number == stem.npos ? std::nullopt : std::optional(stem.substr(0, number));
+}
+
+// As a program names a shard, and no person a version or a year: programs count from 0.
+bool IsNamedAsShard(const SheetFile& file) {
   const absl::string_view stem = StemOfTable(file.path);
-  const size_t number = stem.find_first_of("0123456789");
-  if (!file.converted || number == stem.npos) return file.path;
-  return absl::StrCat(DirectoryOf(file.path), "/", stem.substr(0, number), "*",
-                      static_cast<int>(file.split));
+  const std::vector<std::string> words = WordsOf(stem);
+  const auto number = absl::c_find_if(words, IsDigits);
+  return BeginsWithGuid(stem) ||
+         (number != words.end() && (number->find_first_not_of('0') == std::string::npos ||
+                                    HasWord(stem, {"of", "part", "shard"})));
+}
+
+// What the shards of one split share.
+std::string ShardFamilyOf(const SheetFile& file) {
+  const auto split = static_cast<int>(file.split);
+  if (!file.partitions.empty()) return absl::StrCat("=", split);
+  const std::optional<absl::string_view> prefix = PrefixOfNumbered(StemOfTable(file.path));
+  return prefix ? absl::StrCat(DirectoryOf(file.path), "/", *prefix, "*", split) : file.path;
 }
 
 SheetFiles FilesWhere(const SheetFiles& files, absl::FunctionRef<bool(const SheetFile&)> holds) {
@@ -50,8 +134,12 @@ absl::StatusOr<SheetFiles> OnlyFamily(SheetFiles files, const std::string& direc
                                       absl::string_view field) {
   std::set<std::string> families;
   std::vector<std::string> names;
-  for (const SheetFile& file : files) {
-    if (families.insert(ShardFamilyOf(file)).second)
+  const bool may_be_shards = absl::c_any_of(files, [](const SheetFile& file) {
+    return file.converted || !file.partitions.empty() || IsNamedAsShard(file);
+  });
+  for (SheetFile& file : files) {
+    file.is_shard = files.size() > 1;
+    if (families.insert(ShardFamilyOf(file)).second || !may_be_shards)
       names.emplace_back(PathBelow(directory, file.path));
   }
   if (names.size() == 1) return files;
@@ -70,6 +158,7 @@ struct NamedTables {
   SheetFiles nearby;  // all in its directory
   std::string column;
   bool is_directory = false;
+  std::vector<DataWarning> warnings;
 };
 
 absl::StatusOr<NamedTables> TablesAt(const std::string& path, TableKind kind, Split split) {
@@ -98,8 +187,17 @@ absl::StatusOr<NamedTables> TablesAt(const std::string& path, TableKind kind, Sp
   });
   // sales_2023 and sales_2024 are two tables, if the job names one of them.
   const absl::string_view stem = StemOfTable(file.path);
-  const bool shard = IsDigits(stem) || HasWord(stem, {"of", "part", "train", "test", "validation"});
-  if (named.own.empty() || !shard) named.own = {file};
+  const bool brings_shards =
+      file.converted && !BeginsWithGuid(stem) &&
+      (IsDigits(stem) || HasWord(stem, {"of", "part", "train", "test", "validation"}));
+  if (!brings_shards && named.own.size() > 1 && absl::c_any_of(named.own, IsNamedAsShard)) {
+    named.warnings.push_back({split == Split::kTrain ? "spec.data.path" : "spec.data.test_path",
+                              absl::StrCat(file.path, ": is one of ", named.own.size(),
+                                           " shards, and the others are not used"),
+                              "to use all, name their directory"});
+  }
+  if (named.own.empty() || !brings_shards) named.own = {file};
+  for (SheetFile& shard : named.own) shard.is_shard = named.own.size() > 1;
   return named;
 }
 
@@ -109,9 +207,9 @@ absl::StatusOr<SheetFiles> PartnersOf(const NamedTables& train) {
   SheetFiles partners;
   if (IsEvaluation(first.split)) return partners;
   const auto is_pair = [&](const SheetFile& file) {
-    const auto name = [](const SheetFile& of) {
+    const auto name = [&](const SheetFile& of) {
       const absl::string_view stem = StemOfTable(of.path);
-      return stem.substr(0, of.converted ? stem.find("-0") : stem.npos);
+      return stem.substr(0, of.converted || first.is_shard ? stem.find("-0") : stem.npos);
     };
     return AreSplitPair(name(first), name(file));
   };
@@ -128,13 +226,20 @@ absl::StatusOr<SheetFiles> PartnersOf(const NamedTables& train) {
   return partners;
 }
 
-absl::StatusOr<SplitFiles> IfComplete(SplitFiles found) {
+absl::StatusOr<SplitFiles> CompleteSplits(SplitFiles found) {
   std::map<SplitWord, std::vector<std::string>> shards;
   for (const SheetFile& file : found.files) {
-    if (file.converted) shards[file.split].push_back(file.path);
+    if (file.converted || file.is_shard) shards[file.split].push_back(file.path);
   }
   for (const auto& [split, paths] : shards)
     GG_RETURN_IF_ERROR(CheckShardCount(paths, "remove -of-N from the names of these"));
+  // A key with one value says nothing about a row.
+  std::map<std::string, std::set<std::string>> values;
+  for (const SheetFile& file : found.files) {
+    for (const auto& [key, value] : file.partitions) values[key].insert(value);
+  }
+  for (SheetFile& file : found.files)
+    std::erase_if(file.partitions, [&](const Partition& p) { return values[p.first].size() == 1; });
   return found;
 }
 
@@ -142,18 +247,21 @@ absl::StatusOr<SplitFiles> IfComplete(SplitFiles found) {
 
 std::vector<SheetFile> ListTableFiles(const std::string& directory, TableKind kind) {
   SheetFiles files;
-  const auto add = [&](const std::string& path, SplitWord split) {
-    const Listing listing = ListDirectory(path, ListingExtent::kWhole).value_or(Listing());
-    for (const std::string& name : listing.files) {
-      const bool fits = kind == TableKind::kCsv ? HasEnding(name, {".csv", ".tsv"})
-                                                : HasEnding(name, {".parquet"});
-      if (fits && !HasWord(name, {"submission", "samplesubmission", "predictions"}))
-        files.push_back(TableFileAt(PathIn(path, name), kind, split));
+  AddTableFiles({.path = directory, .split = SplitWord::kNone}, kind, 0, files);
+  return files;
+}
+
+std::vector<SheetFile> InputFiles(const std::vector<std::string>& paths, TableKind kind,
+                                  const OpenOptions& options) {
+  SheetFiles files;
+  for (const std::string& path : paths) {
+    files.push_back({.path = path, .converted = kind == TableKind::kParquet});
+    const std::string directory(DirectoryOf(CanonicalPath(path)));
+    for (const absl::string_view name : absl::StrSplit(directory, '/')) {
+      const std::optional<Partition> partition = PartitionNamed(name);
+      if (partition && absl::c_linear_search(options.feature_names, partition->first))
+        files.back().partitions.push_back(*partition);
     }
-    return listing.directories;
-  };
-  for (const std::string& name : add(directory, SplitWord::kNone)) {
-    if (SplitNamed(name) && IsStorageName(name)) add(PathIn(directory, name), LastSplitWord(name));
   }
   return files;
 }
@@ -164,7 +272,7 @@ absl::StatusOr<SplitFiles> FindSplitFiles(const DataSpec& spec, TableKind kind,
     return absl::InvalidArgumentError(
         "data.test_path is a URL, but tables must be local; download it");
   GG_ASSIGN_OR_RETURN(const NamedTables train, TablesAt(spec.path, kind, Split::kTrain));
-  SplitFiles found = {.files = train.own, .column = train.column, .warnings = {}};
+  SplitFiles found = {.files = train.own, .column = train.column, .warnings = train.warnings};
   for (SheetFile& file : found.files) file.split = SplitWord::kTrain;
   if (options.only_evaluates && !train.is_directory) return found;
   if (train.is_directory && IsEvaluation(train.own[0].split) && !options.only_evaluates) {
@@ -175,15 +283,16 @@ absl::StatusOr<SplitFiles> FindSplitFiles(const DataSpec& spec, TableKind kind,
   if (spec.test_path.empty()) {
     GG_ASSIGN_OR_RETURN(const SheetFiles partners, PartnersOf(train));
     absl::c_copy(partners, std::back_inserter(found.files));
-    return IfComplete(std::move(found));
+    return CompleteSplits(std::move(found));
   }
   GG_ASSIGN_OR_RETURN(NamedTables test, TablesAt(spec.test_path, kind, Split::kTest));
+  absl::c_copy(test.warnings, std::back_inserter(found.warnings));
   if (found.column.empty()) found.column = test.column;
   for (SheetFile& file : test.own) {
     file.split = SplitWord::kTest;
     found.files.push_back(std::move(file));
   }
-  return IfComplete(std::move(found));
+  return CompleteSplits(std::move(found));
 }
 
 }  // namespace gg

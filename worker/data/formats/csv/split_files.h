@@ -14,13 +14,10 @@
 
 namespace gg {
 
-enum class TableKind {
-  kCsv,      // one file a split
-  kParquet,  // a split may have numbered shards
-};
+enum class TableKind { kCsv, kParquet };
 
-// The files of that kind in `directory` and in its directories that are named for splits, sorted.
-// Their split is kNone where no name tells it.
+// The files of that kind in `directory` and in its directories that are named for splits or
+// as KEY=VALUE, sorted. Their split is kNone where no name tells it.
 std::vector<SheetFile> ListTableFiles(const std::string& directory, TableKind kind);
 
 struct SplitFiles {
@@ -29,11 +26,15 @@ struct SplitFiles {
   std::vector<DataWarning> warnings;
 };
 
-// spec.path and spec.test_path are each a directory or a file. A file brings the other shards of
-// its split from its directory, and a training file also its test split, unless `options`
-// only evaluates.
+// spec.path and spec.test_path are each a directory or a file. A numbered Parquet file brings the
+// other shards of its split; any other shard gets a warning. A training file brings its test split,
+// unless `options` only evaluates.
 absl::StatusOr<SplitFiles> FindSplitFiles(const DataSpec& spec, TableKind kind,
                                           const OpenOptions& options);
+
+// The files at `paths` for a model to predict, with the partitions that are among its features.
+std::vector<SheetFile> InputFiles(const std::vector<std::string>& paths, TableKind kind,
+                                  const OpenOptions& options);
 
 }  // namespace gg
 

@@ -8,22 +8,25 @@
 #include "absl/strings/str_join.h"
 #include "core/hasher.h"
 #include "core/status.h"
+#include "worker/data/formats/label_lists.h"
 
 namespace gg {
 namespace {
 
 // Change it with the rules of this directory, so that cached tables are made again.
-constexpr absl::string_view kSheetRulesVersion = "1";
+constexpr absl::string_view kSheetRulesVersion = "2";
 
 // The closing note of the cached file, as CBOR. Rows and answers precede it as they lie in memory.
 struct StoredTableNote {
   uint64_t rows = 0, checksum = 0;
-  std::vector<std::string> feature_names, answer_names, answer_texts;
+  std::vector<std::string> feature_names, answer_names, answer_texts, answer_columns,
+      ignored_columns;
   bool integer_features = false;
   std::vector<std::pair<std::string, std::string>> warnings, skipped;
   int64_t skipped_count = 0;
   NLOHMANN_DEFINE_TYPE_INTRUSIVE(StoredTableNote, rows, checksum, feature_names, answer_names,
-                                 answer_texts, integer_features, warnings, skipped, skipped_count)
+                                 answer_texts, integer_features, warnings, skipped, skipped_count,
+                                 answer_columns, ignored_columns)
 };
 
 template <typename Value>
@@ -45,6 +48,8 @@ absl::Status AppendTable(NumberTable table, AppendBytes append) {
     note.warnings.emplace_back(w.message, w.remedy);
   for (const SkippedFile& s : table.report.skipped) note.skipped.emplace_back(s.name, s.reason);
   note.skipped_count = table.report.skipped_count;
+  note.answer_columns = std::move(table.report.answer_columns);
+  note.ignored_columns = std::move(table.report.ignored_columns);
   std::vector<uint8_t> bytes = nlohmann::json::to_cbor(note);
   const uint64_t hash =
       Hasher().AddBytes(BytesOfValues(table.rows)).AddBytes(BytesOfValues(table.answers)).value();
@@ -83,18 +88,24 @@ absl::StatusOr<NumberTable> LoadTable(const DataFile& file) {
   for (const auto& [message, remedy] : note.warnings) WarnOfData(table.report, message, remedy);
   for (const auto& [name, reason] : note.skipped) table.report.skipped.push_back({name, reason});
   table.report.skipped_count = note.skipped_count;
+  table.report.answer_columns = std::move(note.answer_columns);
+  table.report.ignored_columns = std::move(note.ignored_columns);
   return table;
 }
 
-std::string KeyOfTable(const std::vector<SheetFile>& files, const TableRequest& request) {
+std::string KeyOfTable(const std::vector<SheetFile>& files, const TableRequest& request,
+                       const std::string& encoding) {
   const ColumnRequest& columns = request.columns;
-  std::string key = absl::StrCat(
-      "sheets ", columns.wants_features, columns.wants_answers, request.answer_is_text,
-      request.empty_is_label_list, request.skip_bad_rows, " ", columns.answer, "\n",
-      absl::StrJoin(columns.features, "\t"), "\n", absl::StrJoin(columns.known_answers, "\t"));
+  std::string key =
+      absl::StrCat("sheets ", columns.wants_features, columns.wants_answers, request.answer_is_text,
+                   request.empty_is_label_list, request.skip_bad_rows,
+                   static_cast<int>(columns.names), " ", encoding, "\n", columns.answer);
+  for (const auto* names :
+       {&columns.features, &columns.known_answers, &columns.answers, &columns.ignored})
+    absl::StrAppend(&key, "\n", absl::StrJoin(*names, "\t"));
   for (const SheetFile& file : files) {
-    absl::StrAppend(&key, "\n", static_cast<int>(file.split), " ", file.path, " ",
-                    CanonicalPath(file.path));
+    absl::StrAppend(&key, "\n", static_cast<int>(file.split), " ", file.partitions.size(), " ",
+                    file.path, " ", CanonicalPath(file.path));
   }
   return key;
 }
@@ -141,10 +152,15 @@ absl::StatusOr<std::shared_ptr<const StoredTable>> StoreTable(std::vector<SheetF
                                                               const TableRequest& request,
                                                               const OpenOptions& options) {
   const auto make = [&](AppendBytes append) -> absl::Status {
+    const ColumnRequest& columns = request.columns;
+    std::vector<std::string> named = SplitLabelList(columns.answer, ",");
+    for (const auto* names : {&columns.answers, &columns.ignored, &columns.known_answers})
+      named.insert(named.end(), names->begin(), names->end());
     std::vector<Sheet> sheets;
     for (size_t i = 0; i < files.size(); ++i) {
       GG_ASSIGN_OR_RETURN(std::string decoded, text(i));
-      GG_ASSIGN_OR_RETURN(Sheet sheet, Sheet::Parse(files[i], std::move(decoded)));
+      GG_ASSIGN_OR_RETURN(Sheet sheet, Sheet::Parse(files[i], std::move(decoded), named,
+                                                    columns.names != ColumnNames::kIgnored));
       sheets.push_back(std::move(sheet));
     }
     GG_ASSIGN_OR_RETURN(NumberTable table, ReadNumberTable(sheets, request, options, append));
@@ -157,7 +173,7 @@ absl::StatusOr<std::shared_ptr<const StoredTable>> StoreTable(std::vector<SheetF
   };
   GG_ASSIGN_OR_RETURN(const std::string version, VersionOfFiles(files));
   GG_ASSIGN_OR_RETURN(auto features,
-                      CachedFile(options, KeyOfTable(files, request),
+                      CachedFile(options, KeyOfTable(files, request, options.encoding),
                                  absl::StrCat(kSheetRulesVersion, version), make, usable));
   if (!table.ok()) table = LoadTable(*features);
   GG_RETURN_IF_ERROR(table.status());

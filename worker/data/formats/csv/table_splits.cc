@@ -164,7 +164,8 @@ absl::StatusOr<RowAnswerPlan> PlanOfNumbers(const DataSpec& spec, const StoredTa
   const bool one = table.answer_names.size() == 1;
   AnswerFacts facts = {
       .subject = (one ? "the column " : "the table of ") + FirstNames(table.answer_names, 3),
-      .name = one ? table.answer_names[0] : "",
+      .name =
+          one && (spec.answer_columns.empty() || options.guess_task) ? table.answer_names[0] : "",
       .numbers = NumberTally(),
       .declared_classes = !declared.empty()};
   for (size_t row = 0; row < table.rows.size(); ++row) facts.numbers->Add(AnswersOfRow(table, row));
@@ -191,6 +192,12 @@ std::pair<std::vector<size_t>, std::vector<size_t>> RowsOfSplits(const StoredTab
   return {rows[SplitWord::kTrain], test.empty() ? validation : test};
 }
 
+ColumnNames UseOfColumnNames(const DataSpec& spec, const OpenOptions& options) {
+  if (options.guess_task || options.only_evaluates) return ColumnNames::kGuessed;
+  if (!spec.answer_columns.empty()) return ColumnNames::kIgnored;
+  return options.resumes ? ColumnNames::kStored : ColumnNames::kChecked;
+}
+
 }  // namespace
 
 TableRequest RequestOfJob(const DataSpec& spec, const std::string& column,
@@ -198,7 +205,10 @@ TableRequest RequestOfJob(const DataSpec& spec, const std::string& column,
   const bool lists =
       spec.task == "labels" ||
       (spec.task == "auto" && spec.label_separator != "auto" && spec.label_separator != "none");
-  return {.columns = {.answer = column,
+  return {.columns = {.names = UseOfColumnNames(spec, options),
+                      .answer = column,
+                      .answers = spec.answer_columns,
+                      .ignored = spec.ignored_columns,
                       .features = options.feature_names,
                       .known_answers = options.answer_names},
           .answer_is_text = lists,

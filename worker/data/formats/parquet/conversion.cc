@@ -15,7 +15,7 @@
 namespace gg {
 
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(ParquetConversion::Part, text_begin, text_end, image_columns,
-                                   image_offsets, class_names)
+                                   image_offsets, index_columns, class_names)
 
 namespace {
 

@@ -24,6 +24,7 @@ struct ParquetConversion {
     uint64_t text_begin = 0, text_end = 0;
     std::vector<std::string> image_columns;  // only the first is converted
     std::vector<uint64_t> image_offsets;     // where each row's image begins, and the last one ends
+    std::vector<std::string> index_columns;  // as pandas has noted them
     std::map<std::string, std::vector<std::string>> class_names;  // by column
   };
 

@@ -10,6 +10,8 @@ from __future__ import annotations
 import csv
 import io
 import json
+import math
+import re
 import struct
 import sys
 from typing import Any, BinaryIO
@@ -19,6 +21,7 @@ BAD_FILE = 4
 BATCH_ROWS = 256
 MAX_CELL_CHARACTERS = 4096
 LABEL_COLUMNS = ("label", "labels", "tags")
+IMAGE_START = re.compile(rb"\xff\xd8\xff|\x89PNG|GIF8|RIFF....WEBP|II[*+]\0|MM\0[*+]|BM....\0\0\0\0|P[56]\s", re.DOTALL)
 
 try:
     import pyarrow as pa
@@ -34,6 +37,12 @@ def hub_features(schema: Any) -> dict[str, Any]:
     return dict(note.get("info", {}).get("features") or {})
 
 
+def index_columns(schema: Any) -> list[str]:
+    """Returns the columns in which pandas has stored its index. A plain range has none."""
+    note = json.loads((schema.metadata or {}).get(b"pandas", "{}"))
+    return [one_line(name) for name in note.get("index_columns", []) if isinstance(name, str)]
+
+
 def class_names(feature: Any) -> list[str]:
     """Returns the names of a ClassLabel, or of a list of them."""
     if isinstance(feature, list) and feature:
@@ -43,13 +52,16 @@ def class_names(feature: Any) -> list[str]:
     return [str(name) for name in feature.get("names") or []] or class_names(feature.get("feature"))
 
 
-def holds_images(field: Any, feature: Any) -> bool:
+def holds_images(file: Any, field: Any, feature: Any) -> bool:
     if isinstance(feature, dict) and feature.get("_type") not in (None, "Value"):
         return bool(feature["_type"] == "Image")
     if pa.types.is_struct(field.type):
         return bool(field.type.get_field_index("bytes") >= 0)
-    is_binary = pa.types.is_binary(field.type) or pa.types.is_large_binary(field.type)
-    return is_binary and any(word in field.name.lower() for word in ("image", "img", "jpg", "jpeg", "png", "bytes"))
+    if not pa.types.is_binary(field.type) and not pa.types.is_large_binary(field.type):
+        return False
+    for batch in file.iter_batches(BATCH_ROWS, columns=[field.name], use_threads=False):
+        return any(IMAGE_START.match(cell or b"") for cell in batch.column(0).to_pylist())
+    return False
 
 
 def values_of(array: Any) -> list[Any]:
@@ -61,6 +73,10 @@ def values_of(array: Any) -> list[Any]:
 
 def is_number(value: Any) -> bool:
     return isinstance(value, (int, float))
+
+
+def is_missing(value: Any) -> bool:
+    return value is None or (isinstance(value, float) and math.isnan(value))
 
 
 class Column:
@@ -78,8 +94,9 @@ class Column:
 
     def cells(self, value: Any) -> list[Any]:
         if self.width:
-            return value if value is not None and len(value) == self.width else [""] * self.width
-        if value is None or (self.names and value == -1):  # The hub's mark of a missing label.
+            is_whole = value is not None and len(value) == self.width
+            return ["" if is_missing(item) else item for item in value] if is_whole else [""] * self.width
+        if is_missing(value) or (self.names and value == -1):  # The hub's mark of a missing label.
             return [""]
         if isinstance(value, list):
             value = json.dumps([self.label(item) for item in value], ensure_ascii=False, default=str)
@@ -123,7 +140,7 @@ def convert(path: str, output: Output) -> dict[str, Any]:
     """Writes one file, and returns its part of the note."""
     file = pq.ParquetFile(pa.OSFile(path))
     features = hub_features(file.schema_arrow)
-    images = [field.name for field in file.schema_arrow if holds_images(field, features.get(field.name))]
+    images = [field.name for field in file.schema_arrow if holds_images(file, field, features.get(field.name))]
     others = [name for name in file.schema_arrow.names if name not in images]
     names = {name: class_names(features.get(name)) for name in others}
     image_offsets = [output.offset] if images else []
@@ -149,6 +166,7 @@ def convert(path: str, output: Output) -> dict[str, Any]:
         "text_end": output.write(text.getvalue().encode(errors="replace")),
         "image_columns": images,
         "image_offsets": image_offsets,
+        "index_columns": index_columns(file.schema_arrow),
         "class_names": {name: declared for name, declared in names.items() if declared},
     }
 

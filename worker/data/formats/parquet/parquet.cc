@@ -44,11 +44,16 @@ absl::StatusOr<TableSamples> ReadParquetFiles(const std::vector<SheetFile>& file
                                               std::vector<DataWarning>& warnings) {
   GG_ASSIGN_OR_RETURN(ParquetConversion converted, ConvertParquet(files, data_path, options));
   const auto conversion = std::make_shared<const ParquetConversion>(std::move(converted));
-  const ParquetConversion::Part& first = conversion->parts[0];
+  // A shard without rows does not show what its columns hold.
+  const auto filled = absl::c_find_if(
+      conversion->parts, [](const auto& part) { return part.text_end > part.text_begin; });
+  const ParquetConversion::Part& first =
+      filled != conversion->parts.end() ? *filled : conversion->parts[0];
   TableSamples samples;
   samples.declared_names = first.class_names;
   for (const auto& [column, names] : first.class_names)
     request.columns.class_columns.push_back(column);
+  request.columns.index_columns = first.index_columns;
   if (!first.image_columns.empty() && request.columns.features.empty()) {
     request.columns.wants_features = false;
     ReadImagesFrom(conversion, samples);
@@ -100,8 +105,7 @@ absl::StatusOr<FoundData> OpenParquet(const DataSpec& spec, const OpenOptions& o
 
 absl::StatusOr<std::shared_ptr<const Dataset>> OpenParquetInputs(
     const std::vector<std::string>& paths, const OpenOptions& options) {
-  std::vector<SheetFile> files;
-  for (const std::string& path : paths) files.push_back({.path = path, .converted = true});
+  const std::vector<SheetFile> files = InputFiles(paths, TableKind::kParquet, options);
   const TableRequest request = {
       .columns = {.wants_answers = false, .features = options.feature_names}};
   std::vector<DataWarning> ignored;

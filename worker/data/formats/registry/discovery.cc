@@ -245,7 +245,7 @@ bool HasImagesBelow(const std::string& directory, const OpenOptions& options) {
 }
 
 bool MayLabelImages(const TablePath& table, const DataSpec& spec, const OpenOptions& options) {
-  return MayHaveImageColumn(table.file) &&
+  return MayHaveImageColumn(table.file, options.encoding) &&
          (HasImagesBelow(table.root, options) ||
           HasImagesBelow(DirectoryOfData(spec.test_path), options));
 }
@@ -313,7 +313,8 @@ absl::StatusOr<Sighting> DiscoverData(const DataSpec& spec, const OpenOptions& o
       S_ISDIR(info.st_mode)) {
     return absl::InvalidArgumentError(
         absl::StrCat(spec.path, ": a column follows the name of a table, as in ",
-                     PathIn(directory, "train.csv"), spec.path.substr(columns)));
+                     PathIn(directory, "train.csv"), spec.path.substr(columns),
+                     "; for a directory, name it in data.answer_columns or with --answer"));
   }
   if (error == ENOENT || error == ENOTDIR) {
     return absl::NotFoundError(

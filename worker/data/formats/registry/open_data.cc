@@ -361,6 +361,17 @@ absl::StatusOr<OpenedData> OpenSet(const DataSpec& spec, const Sighting& set,
   }
   GG_ASSIGN_OR_RETURN(OpenedData data, format.open(spec, set, options));
   data.format = set.format;
+  if (!spec.answer_columns.empty() && data.answer_columns.empty()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat(DisplayPath(set.path), ": the answers come from no table with the column(s) ",
+                     FirstNames(spec.answer_columns, 8),
+                     "; correct data.answer_columns, or set data.path to the table"));
+  }
+  if (!spec.split_column.empty() && data.split_column.empty()) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        DisplayPath(set.path), ": the split comes from no table of images with the column ",
+        spec.split_column, "; correct or remove data.split_column"));
+  }
   // The other readers know only classes.
   if (data.task.empty())
     GG_RETURN_IF_ERROR(
@@ -449,6 +460,7 @@ absl::StatusOr<OpenedData> OpenData(const DataSpec& spec, const OpenOptions& opt
     return stopped;
   };
   watched.may_continue = may_continue;
+  watched.encoding = spec.encoding;
   absl::StatusOr<OpenedData> data;
   try {
     data = FindAndOpen(spec, watched);

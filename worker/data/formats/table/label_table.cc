@@ -148,6 +148,7 @@ void CheckNumberedSplits(const TableLayout& layout, LabelTable& table) {
       rows[SplitWord::kTrain] > 2 * rows[SplitWord::kValidation])
     return;
   for (LabelTable::Row& row : table.rows) row.split = table.file.split;
+  table.split_column.clear();
   table.split_problem = absl::StrCat(table.file.path, ": the column ", layout.NameOf(*layout.split),
                                      " is not used, because its numbers name no splits");
 }
@@ -170,7 +171,7 @@ absl::StatusOr<LabelTable> ParseLabelTable(const TableFile& file, absl::string_v
         ": no images lie beside or below the table; put it above its images, or set data.format: "
         "csv for a table of numbers");
   }
-  const absl::StatusOr<TableLayout> layout = FindLayout(text, file.column, file.answers, images);
+  const absl::StatusOr<TableLayout> layout = FindLayout(text, file, images);
   if (absl::IsNotFound(layout.status()) && layout.status().message().empty()) {
     return absl::NotFoundError(
         absl::StrCat(file.path, ": its first rows name none of the images, such as ",
@@ -184,6 +185,12 @@ absl::StatusOr<LabelTable> ParseLabelTable(const TableFile& file, absl::string_v
     for (const size_t column : layout->labels)
       table.label_columns.push_back(layout->NameOf(column));
   }
+  if (layout->labels_stated ||
+      (file.rules.answer_columns.empty() && !layout->header.cells.empty())) {
+    for (const size_t column : layout->labels)
+      table.answer_columns.push_back(layout->NameOf(column));
+  }
+  if (layout->split_named) table.split_column = layout->NameOf(*layout->split);
   for (const size_t column : layout->choices) table.choices.push_back(layout->NameOf(column));
   if (!table.choices.empty()) {
     table.label_problem = absl::InvalidArgumentError(absl::StrCat(

@@ -22,12 +22,22 @@ enum class RowAnswers {
   kLabels,  // likewise; an empty cell is an empty list, and an image may have a row for each label
 };
 
+// How all tables of a data set are read. The first three members are those of DataSpec.
+struct TableRules {
+  std::string encoding = {};
+  std::vector<std::string> answer_columns = {};
+  std::string split_column = {};
+  bool reads_names = true;  // headers such as "label" and "is_valid" give a column its role
+  bool one_hot = false;     // several answer_columns mark one class
+};
+
 struct TableFile {
   std::string path;
   std::string column = {};             // of the labels; "": the table must tell
   SplitWord split = SplitWord::kNone;  // that its name, its directory or the job gives it
   bool named_by_job = false;
   RowAnswers answers = RowAnswers::kOneClass;
+  TableRules rules = {};
 
   // "data.path" or "data.test_path": the field that would name it.
   absl::string_view field() const { return IsEvaluation(split) ? "data.test_path" : "data.path"; }
@@ -49,6 +59,9 @@ struct LabelTable {
   std::string label_header = {};
   std::vector<std::string> label_columns = {};  // whose cells are the labels; none if one-hot
   std::string split_problem = {};               // why its column of splits is not used
+  // As in OpenedData. Where the rules name other columns, these are empty.
+  std::vector<std::string> answer_columns = {};
+  std::string split_column = {};
   bool has_labels = false, labels_named = false;
 };
 

@@ -133,7 +133,11 @@ class Labeller {
     }
     if (table.label_problem.ok() || IsEvaluation(table.file.split)) return;
     for (const std::string& column : absl::MakeSpan(table.choices).subspan(0, kMaxTriedColumns)) {
-      const auto other = ReadLabelTable({table.file.path, column, table.file.split}, images_);
+      const auto other = ReadLabelTable({.path = table.file.path,
+                                         .column = column,
+                                         .split = table.file.split,
+                                         .rules = table.file.rules},
+                                        images_);
       if (other.ok() && other->has_labels && LearnClassNames(*other) == nullptr) return;
     }
     Warn(absl::StrCat(kTaken, table.label_problem.message()), "");
@@ -190,6 +194,9 @@ class Labeller {
       Warn(table.split_problem, "to use it, write train, val or test there");
     if (!labels && !splits) return absl::OkStatus();
     if (labels && !by_directory_) GG_RETURN_IF_ERROR(NoteLabelColumns(table));
+    FoundData& report = result_.report;
+    if (labels && report.answer_columns.empty()) report.answer_columns = table.answer_columns;
+    if (splits && report.split_column.empty()) report.split_column = table.split_column;
     result_.tables.push_back(table.file.path);
     result_.report.tables.push_back(absl::StrCat(
         table.file.path, labels && !table.label_header.empty() ? "#" + table.label_header : "",

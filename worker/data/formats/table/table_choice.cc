@@ -57,7 +57,12 @@ absl::Status AddTable(TableFile file, size_t classes, ImageNames& images, Chosen
       for (LabelTable::Row& row : table->rows) row.split = std::max(row.split, SplitWord::kTrain);
     }
     chosen.tables.push_back(*std::move(table));
-  } else if (IsAnnotationName(name) && !absl::IsNotFound(table.status())) {
+    return absl::OkStatus();
+  }
+  const absl::StatusOr<std::string> text = ReadTableText(file.path, file.rules.encoding);
+  // A file that cannot be read may hold labels or splits, unless it looks like notes.
+  if (IsAnnotationName(name) ? !absl::IsNotFound(table.status())
+                             : !text.ok() && !HasEnding(name, {".txt"})) {
     if (!evaluation) chosen.problem.Update(table.status());
     WarnOfData(chosen.report, absl::StrCat("a table is not used: ", table.status().message()), "");
   } else if (evaluation) {
@@ -65,8 +70,9 @@ absl::Status AddTable(TableFile file, size_t classes, ImageNames& images, Chosen
   } else {
     if (chosen.unrelated.ok() || IsAnnotationName(name)) chosen.unrelated = table.status();
     // A shorter one lists the classes.
-    if (classes > 0 && IsAnnotationName(name) &&
-        CountLines(file.path) > std::max(2 * classes, images.size() / 8) &&
+    if (classes > 0 && IsAnnotationName(name) && text.ok() &&
+        static_cast<size_t>(absl::c_count(*text, '\n')) >
+            std::max(2 * classes, images.size() / 8) &&
         !HasEnding(name, {".txt"}) && !HasWord(name, {"log", "history", "metrics", "results"})) {
       WarnOfData(chosen.report,
                  absl::StrCat("the directories are taken as the classes, and not ",

@@ -70,7 +70,7 @@ std::string JoinSplitsById(absl::string_view splits, absl::string_view ids) {
 
 }  // namespace
 
-absl::StatusOr<std::string> ReadTableText(const std::string& path) {
+absl::StatusOr<std::string> ReadTableText(const std::string& path, const std::string& encoding) {
   GG_ASSIGN_OR_RETURN(const auto file, DataFile::Open(path));
   if (file->size() > kMaxTableBytes) {
     return absl::InvalidArgumentError(
@@ -81,9 +81,8 @@ absl::StatusOr<std::string> ReadTableText(const std::string& path) {
   std::string bytes(file->size(), '\0');
   GG_RETURN_IF_ERROR(
       Annotate(file->ReadAt(0, {reinterpret_cast<uint8_t*>(bytes.data()), bytes.size()}), path));
-  absl::StatusOr<std::string> text = DecodeTableText(std::move(bytes));
-  // Like any other file that is no table of these images.
-  if (!text.ok()) return absl::NotFoundError(Annotate(text.status(), path).message());
+  absl::StatusOr<std::string> text = DecodeTableText(std::move(bytes), encoding);
+  GG_RETURN_IF_ERROR(Annotate(text.status(), path));
   return text;
 }
 
@@ -97,10 +96,6 @@ SplitWord SplitOfTable(absl::string_view path) {
   if (splits.empty()) return LastSplitWord(DirectoryOf(path));
   return splits.size() > 1 && splits.contains(SplitWord::kTest) ? SplitWord::kNone
                                                                 : *splits.begin();
-}
-
-size_t CountLines(const std::string& path) {
-  return static_cast<size_t>(absl::c_count(ReadTableText(path).value_or(""), '\n'));
 }
 
 bool IsAnnotationName(absl::string_view name) {
@@ -123,14 +118,20 @@ std::vector<TableFile> FindTables(const std::string& top,
 }
 
 absl::StatusOr<LabelTable> ReadLabelTable(const TableFile& file, ImageNames& images) {
-  GG_ASSIGN_OR_RETURN(std::string text, ReadTableText(file.path));
+  const std::string& encoding = file.rules.encoding;
+  GG_ASSIGN_OR_RETURN(std::string text, ReadTableText(file.path, encoding));
   if (BaseName(file.path) == kSplitsById) {
-    text = JoinSplitsById(text,
-                          ReadTableText(PathIn(DirectoryOf(file.path), "images.txt")).value_or(""));
+    const std::string ids = PathIn(DirectoryOf(file.path), "images.txt");
+    text = JoinSplitsById(text, ReadTableText(ids, encoding).value_or(""));
   }
-  // CelebA's has no header.
-  if (BaseName(file.path) == "list_eval_partition.txt") text.insert(0, "image partition\n");
-  return ParseLabelTable(file, text, images);
+  if (BaseName(file.path) != "list_eval_partition.txt") return ParseLabelTable(file, text, images);
+  // CelebA's has no header, so a job cannot name its column.
+  TableFile celeba = file;
+  celeba.rules.reads_names = true;
+  GG_ASSIGN_OR_RETURN(LabelTable table,
+                      ParseLabelTable(celeba, "image partition\n" + text, images));
+  table.split_column.clear();
+  return table;
 }
 
 }  // namespace gg

@@ -21,12 +21,9 @@ std::vector<TableFile> FindTables(const std::string& top,
 // Errors: those of DataFile::Open and ParseLabelTable.
 absl::StatusOr<LabelTable> ReadLabelTable(const TableFile& file, ImageNames& images);
 
-// The decoded text. Errors: those of DataFile::Open; kInvalidArgument: larger than 1 GiB; kNotFound:
-// no text.
-absl::StatusOr<std::string> ReadTableText(const std::string& path);
-
-// 0 if it cannot be read.
-size_t CountLines(const std::string& path);
+// The decoded text. Errors: those of DataFile::Open and DecodeText; kInvalidArgument: larger than
+// 1 GiB.
+absl::StatusOr<std::string> ReadTableText(const std::string& path, const std::string& encoding);
 
 // By the name of the file, or else of its directories.
 SplitWord SplitOfTable(absl::string_view path);

@@ -11,6 +11,7 @@
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "core/spec/data_paths.h"
 #include "core/status.h"
@@ -25,28 +26,33 @@ namespace gg {
 namespace {
 
 // Change it with the rules of this directory, so that cached results are made again.
-constexpr absl::string_view kTableRulesVersion = "3";
+constexpr absl::string_view kTableRulesVersion = "4";
 // A smaller file cannot name a hundredth of the images, and is not worth a second walk.
 constexpr int64_t kMaxImagesPerTableByte = 20;
 
 // An index's only note, as CBOR because names are any bytes.
 struct SplitNote {
-  std::string root;
-  std::vector<std::string> classes, tables, columns;
+  std::string root, split_column;
+  std::vector<std::string> classes, tables, columns, answer_columns;
   std::vector<int64_t> class_ends;
   std::vector<std::pair<std::string, std::string>> warnings;
   int64_t skipped_count = 0;
   NLOHMANN_DEFINE_TYPE_INTRUSIVE(SplitNote, root, classes, tables, columns, class_ends, warnings,
-                                 skipped_count)
+                                 skipped_count, answer_columns, split_column)
 };
 
 class TableFolder {
  public:
   TableFolder(const DataSpec& spec, const ImageFolderPaths& paths, RowAnswers answers,
-              const OpenOptions& options)
+              bool reads_names, const OpenOptions& options)
       : spec_(spec),
         paths_(paths),
         answers_(answers),
+        rules_{.encoding = spec.encoding,
+               .answer_columns = spec.answer_columns,
+               .split_column = spec.split_column,
+               .reads_names = reads_names,
+               .one_hot = spec.task == "classes"},
         options_(options),
         top_(DirectoryOfData(spec.path)) {}
 
@@ -56,7 +62,10 @@ class TableFolder {
   // Each different answer is a class.
   absl::StatusOr<FoundData> Open() {
     GG_RETURN_IF_ERROR(ListTables());
-    for (TableFile& table : request_.tables) table.answers = answers_;
+    for (TableFile& table : request_.tables) {
+      table.answers = answers_;
+      table.rules = rules_;
+    }
     if (request_.tables.empty()) return OpenImageFolder(paths_, options_);
     GG_RETURN_IF_ERROR(IndexRoots());
     FoundData found;
@@ -210,6 +219,8 @@ class TableFolder {
       note.skipped_count = report.skipped_count;
       note.tables = report.tables;
       note.columns = labelling_.columns;
+      note.answer_columns = report.answer_columns;
+      note.split_column = report.split_column;
     }
     const std::vector<uint8_t> bytes = nlohmann::json::to_cbor(note);
     builder.SetNotes({std::string(bytes.begin(), bytes.end())});
@@ -220,7 +231,9 @@ class TableFolder {
     ClassTree tree;
     const std::string key =
         absl::StrCat("tables ", split == Split::kTrain, " ", spec_.path, "\n", spec_.test_path,
-                     "\n", paths_.train, "\n", static_cast<int>(answers_));
+                     "\n", paths_.train, "\n", static_cast<int>(answers_), rules_.reads_names,
+                     rules_.one_hot, "\n", rules_.encoding, "\n", rules_.split_column, "\n",
+                     absl::StrJoin(rules_.answer_columns, "\n"));
     GG_ASSIGN_OR_RETURN(tree.index,
                         RecordIndex::Cached(options_, key, version_, [&](IndexBuilder& builder) {
                           return WriteSplit(split, builder);
@@ -233,6 +246,10 @@ class TableFolder {
       found.warnings.push_back({"spec.data.path", message, remedy});
     absl::c_copy(tree.index->skipped(), std::back_inserter(found.skipped));
     found.skipped_count += note.skipped_count;
+    if (split == Split::kTrain) {
+      found.answer_columns = note.answer_columns;
+      found.split_column = note.split_column;
+    }
     for (const std::string& table : note.tables) found.tables.push_back(PrintableText(table));
     for (const std::string& column : note.columns) columns_.push_back(PrintableText(column));
     return tree;
@@ -241,6 +258,7 @@ class TableFolder {
   const DataSpec& spec_;
   const ImageFolderPaths& paths_;
   const RowAnswers answers_;
+  const TableRules rules_;
   const OpenOptions& options_;
   const std::string top_;
   ClassTree tree_;  // of the training split's class directories
@@ -253,9 +271,9 @@ class TableFolder {
   std::vector<std::string> columns_;
 };
 
-absl::StatusOr<FoundData> OpenImagesAs(RowAnswers answers, const DataSpec& spec,
+absl::StatusOr<FoundData> OpenImagesAs(RowAnswers answers, bool reads_names, const DataSpec& spec,
                                        const ImageFolderPaths& paths, const OpenOptions& options) {
-  TableFolder folder(spec, paths, answers, options);
+  TableFolder folder(spec, paths, answers, reads_names, options);
   GG_ASSIGN_OR_RETURN(FoundData found, folder.Open());
   const ClassOrigin origin = {.columns = folder.columns(),
                               .released = answers == RowAnswers::kOneClass};
@@ -263,17 +281,20 @@ absl::StatusOr<FoundData> OpenImagesAs(RowAnswers answers, const DataSpec& spec,
   return found;
 }
 
-}  // namespace
-
-absl::StatusOr<FoundData> OpenImagesWithTables(const DataSpec& spec, const ImageFolderPaths& paths,
-                                               const OpenOptions& options) {
-  if (spec.task == "labels") return OpenImagesAs(RowAnswers::kLabels, spec, paths, options);
-  if (spec.task == "numbers") return OpenImagesAs(RowAnswers::kAny, spec, paths, options);
+absl::StatusOr<FoundData> OpenImagesForTask(bool reads_names, const DataSpec& spec,
+                                            const ImageFolderPaths& paths,
+                                            const OpenOptions& options) {
+  if (spec.task == "labels")
+    return OpenImagesAs(RowAnswers::kLabels, reads_names, spec, paths, options);
+  if (spec.task == "numbers")
+    return OpenImagesAs(RowAnswers::kAny, reads_names, spec, paths, options);
   // Classes come first, because other answers change which of several tables counts.
-  absl::StatusOr<FoundData> found = OpenImagesAs(RowAnswers::kOneClass, spec, paths, options);
+  absl::StatusOr<FoundData> found =
+      OpenImagesAs(RowAnswers::kOneClass, reads_names, spec, paths, options);
   if (spec.task == "classes") return found;
   if (absl::IsInvalidArgument(found.status())) {
-    absl::StatusOr<FoundData> other = OpenImagesAs(RowAnswers::kAny, spec, paths, options);
+    absl::StatusOr<FoundData> other =
+        OpenImagesAs(RowAnswers::kAny, reads_names, spec, paths, options);
     if (other.ok() && other->task == "classes") return found;  // numbers with a word among them
     found = std::move(other);
   }
@@ -286,10 +307,23 @@ absl::StatusOr<FoundData> OpenImagesWithTables(const DataSpec& spec, const Image
   DataSpec labelled = spec;
   labelled.task = "labels";
   GG_ASSIGN_OR_RETURN(FoundData labels,
-                      OpenImagesAs(RowAnswers::kLabels, labelled, paths, options));
+                      OpenImagesAs(RowAnswers::kLabels, reads_names, labelled, paths, options));
   labels.task_reason = found.ok() ? found->task_reason : "the table gives an image several labels";
   labels.task_is_ambiguous = found.ok() && found->task_is_ambiguous;
   return labels;
+}
+
+}  // namespace
+
+absl::StatusOr<FoundData> OpenImagesWithTables(const DataSpec& spec, const ImageFolderPaths& paths,
+                                               const OpenOptions& options) {
+  const bool reads_names =
+      spec.answer_columns.empty() || options.guess_task || options.only_evaluates;
+  GG_ASSIGN_OR_RETURN(FoundData found, OpenImagesForTask(reads_names, spec, paths, options));
+  if (!reads_names || !options.starts_job() || found.tables.empty()) return found;
+  const absl::StatusOr<FoundData> nameless = OpenImagesForTask(false, spec, paths, options);
+  if (nameless.ok() && nameless->fingerprint == found.fingerprint) return found;
+  return RefuseOpenColumns(spec.path, found);
 }
 
 }  // namespace gg

@@ -33,9 +33,10 @@ std::string HeaderKey(absl::string_view header) {
 }
 
 // Row numbers, as pandas and R write them.
-bool IsIndexColumn(const TableLayout& layout, size_t column) {
+bool IsIndexColumn(const TableLayout& layout, size_t column, bool reads_names) {
   const std::string key = HeaderKey(layout.header[column]);
-  return !layout.header.cells.empty() && (key.empty() || key == "unnamed0" || key == "index");
+  return !layout.header.cells.empty() &&
+         (key.empty() || (reads_names && (key == "unnamed0" || key == "index")));
 }
 
 template <typename Predicate>
@@ -151,7 +152,12 @@ size_t WidthOf(const TableLayout& layout) {
   return layout.delimiter == kSpaces ? rows.begin()->first : rows.rbegin()->first;
 }
 
-bool IsSplitColumn(const TableLayout& layout, size_t column) {
+bool HoldsSplitNames(const TableLayout& layout, size_t column) {
+  return AllCells(layout, column,
+                  [](absl::string_view cell) { return SplitNamed(cell) && IsStorageName(cell); });
+}
+
+bool SeemsSplitColumn(const TableLayout& layout, size_t column) {
   const absl::string_view header = layout.header[column];
   if (absl::c_linear_search(kLabelHeaders, HeaderKey(header))) return false;
   if (HeaderKey(header) == "split" || HeaderKey(header) == "partition") return true;
@@ -162,9 +168,36 @@ bool IsSplitColumn(const TableLayout& layout, size_t column) {
   });
 }
 
-void ChooseLabels(std::vector<size_t> columns, TableLayout& layout) {
+// Whether a cell of the column is 2. The head does not tell, because tables are sorted by split.
+bool HasThirdSplit(absl::string_view text, const TableLayout& layout, size_t column) {
+  RowReader reader(text, layout.delimiter);
+  for (TableRow row; reader.Next(row).value_or(false);) {
+    layout.JoinWords(row);
+    if (row[column] == "2") return true;
+  }
+  return false;
+}
+
+// Makes `column` that of the splits if it is, and returns whether it is.
+bool TakeAsSplit(absl::string_view text, size_t column, const TableRules& rules,
+                 TableLayout& layout) {
+  const absl::string_view header = layout.header[column];
+  const bool stated = !header.empty() && absl::EqualsIgnoreCase(header, rules.split_column);
+  const bool plain = HoldsSplitNames(layout, column);
+  if (!stated && !(rules.reads_names ? SeemsSplitColumn(layout, column) : plain)) return false;
+  layout.split = column;
+  layout.split_named = stated || (!plain && rules.split_column.empty());
+  layout.flagged_splits =
+      stated ? AllCells(layout, column, FlagIn) && !HasThirdSplit(text, layout, column)
+             : HasWord(header, {"is"});
+  layout.numbered_splits = !layout.flagged_splits && AllCells(layout, column, IsDigits);
+  return true;
+}
+
+void ChooseLabels(std::vector<size_t> columns, bool reads_names, TableLayout& layout) {
   std::vector<size_t> named;
   for (const absl::string_view name : kLabelHeaders) {
+    if (!reads_names) break;
     absl::c_copy_if(columns, std::back_inserter(named),
                     [&](size_t column) { return HeaderKey(layout.header[column]) == name; });
     if (name == "label" && !named.empty()) break;
@@ -225,6 +258,19 @@ std::vector<size_t> ColumnsInList(absl::string_view list, const std::vector<size
   return named;
 }
 
+// The columns with these headers, in that order; none unless all are there.
+std::vector<size_t> ColumnsWithHeaders(const std::vector<std::string>& names,
+                                       const TableLayout& layout) {
+  std::vector<size_t> columns;
+  for (const std::string& name : names) {
+    size_t c = 0;
+    while (c < layout.width && !absl::EqualsIgnoreCase(layout.NameOf(c), name)) ++c;
+    if (c == layout.width || c == layout.file) return {};
+    columns.push_back(c);
+  }
+  return columns;
+}
+
 }  // namespace
 
 bool IsFileHeader(absl::string_view header) {
@@ -281,46 +327,54 @@ void TableLayout::JoinWords(TableRow& row) const {
 
 SplitWord TableLayout::SplitOf(const TableRow& row) const {
   if (!split) return SplitWord::kNone;
-  const SplitWord asked = LastSplitWord(header[*split]);  // as by is_valid
+  const SplitWord word = LastSplitWord(header[*split]);  // as in is_train
+  const SplitWord asked = word == SplitWord::kNone ? SplitWord::kValidation : word;
   const std::optional<bool> flag = FlagIn(row[*split]);
   if (numbered_splits) {
     constexpr SplitWord kSplits[] = {SplitWord::kTrain, SplitWord::kValidation, SplitWord::kTest};
     const size_t number = row[*split].size() == 1 ? absl::string_view("012").find(row[*split]) : 3;
     return number < 3 ? kSplits[number] : SplitWord::kNone;
   }
-  if (!flag || !HasWord(header[*split], {"is"})) return LastSplitWord(row[*split]);
+  if (!flag || !flagged_splits) return LastSplitWord(row[*split]);
   if (*flag) return asked;
   return asked == SplitWord::kTrain ? SplitWord::kTest : SplitWord::kTrain;
 }
 
-absl::StatusOr<TableLayout> FindLayout(absl::string_view text, absl::string_view column,
-                                       RowAnswers answers, ImageNames& images) {
+absl::StatusOr<TableLayout> FindLayout(absl::string_view text, const TableFile& file,
+                                       ImageNames& images) {
+  const std::string& column = file.column;
+  const TableRules& rules = file.rules;
+  const bool several = file.answers != RowAnswers::kOneClass;
   GG_ASSIGN_OR_RETURN(TableLayout layout, FindFileColumn(text, images));
   layout.width = WidthOf(layout);
   for (TableRow& row : layout.head) layout.JoinWords(row);
+  if (column.empty()) layout.labels = ColumnsWithHeaders(rules.answer_columns, layout);
   std::vector<size_t> others;
   std::vector<std::string> names;
   for (size_t c = 0; c < layout.width; ++c) {
-    if (c == layout.file) continue;
+    if (c == layout.file || absl::c_linear_search(layout.labels, c)) continue;
     names.push_back(layout.NameOf(c));
     if (layout.labels.empty() &&
         (absl::EqualsIgnoreCase(names.back(), column) || absl::StrCat(c + 1) == column)) {
       layout.labels = {c};
-    } else if (IsIndexColumn(layout, c) || AllCells(layout, c, HasImageExtension)) {
-      if (HeaderKey(layout.header[c]) == "label") others.push_back(c);  // it may fill up later
-    } else if (!layout.split && IsSplitColumn(layout, c)) {
-      layout.split = c;
-      layout.numbered_splits = !HasWord(layout.header[c], {"is"}) && AllCells(layout, c, IsDigits);
-    } else {
+    } else if (IsIndexColumn(layout, c, rules.reads_names) ||
+               AllCells(layout, c, HasImageExtension)) {
+      // It may fill up later.
+      if (rules.reads_names && HeaderKey(layout.header[c]) == "label") others.push_back(c);
+    } else if (layout.split || !TakeAsSplit(text, c, rules, layout)) {
       others.push_back(c);
     }
   }
-  layout.labels_named = !column.empty();
-  const bool several = answers != RowAnswers::kOneClass;
-  if (column.empty()) {
-    ChooseLabels(others, layout);
-    if (several) ChooseMarkedColumns(others, answers, layout);
+  layout.labels_stated = !column.empty() || !layout.labels.empty();
+  layout.labels_named = layout.labels_stated;
+  if (!layout.labels_stated) {
+    ChooseLabels(others, rules.reads_names, layout);
+    if (several) ChooseMarkedColumns(others, file.answers, layout);
     return layout;
+  }
+  if (layout.labels.size() > 1 && !several && !rules.one_hot) {
+    return absl::InvalidArgumentError(
+        "several columns are no class; set data.task to labels or numbers");
   }
   if (layout.labels.empty() && several) layout.labels = ColumnsInList(column, others, layout);
   if (layout.labels.empty()) {

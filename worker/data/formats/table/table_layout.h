@@ -23,9 +23,11 @@ struct TableLayout {
   size_t width = 0;
   size_t file = 0;
   std::optional<size_t> split;
-  bool numbered_splits = false;
+  bool split_named = false;  // by the job or the header, since its cells do not show what it is
+  bool numbered_splits = false, flagged_splits = false;
   std::vector<size_t> labels;  // several: one-hot, or marks or numbers
   bool labels_named = false;   // by the job or the header, and not merely the column that is left
+  bool labels_stated = false;  // by the job
   bool labels_are_marks = false;  // so an empty cell among them is a 0
   std::vector<size_t> choices;    // without `labels`: the columns that may hold them, text first
   std::vector<TableRow> head;     // the first rows that name images
@@ -36,11 +38,11 @@ struct TableLayout {
   SplitWord SplitOf(const TableRow& row) const;
 };
 
-// `column` is the name or number of the label column, or "". Unless a row has one class, it may be
-// several with commas between them. kNotFound: no column names images. kInvalidArgument: several
-// do, or there is no such `column`.
-absl::StatusOr<TableLayout> FindLayout(absl::string_view text, absl::string_view column,
-                                       RowAnswers answers, ImageNames& images);
+// file.column is the name or number of the label column, or "". Unless a row has one class, it may
+// be several with commas between them. kNotFound: no column names images. kInvalidArgument: several
+// do, or there is no such column.
+absl::StatusOr<TableLayout> FindLayout(absl::string_view text, const TableFile& file,
+                                       ImageNames& images);
 
 // Whether a column of that name may hold files: "image", "file_name", "id".
 bool IsFileHeader(absl::string_view header);

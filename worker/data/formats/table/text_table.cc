@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/data/formats/table/text_table.h"
 
-#include <iconv.h>
-
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
@@ -12,25 +10,10 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
 #include "core/status.h"
-#include "core/utf8.h"
+#include "worker/data/formats/text_encoding.h"
 
 namespace gg {
 namespace {
-
-absl::StatusOr<std::string> Transcode(std::string bytes, const char* encoding) {
-  const absl::Status refused =
-      absl::InvalidArgumentError("the encoding is unknown; save the table as CSV in UTF-8");
-  const iconv_t converter = iconv_open("UTF-8", encoding);
-  if (reinterpret_cast<intptr_t>(converter) == -1) return refused;
-  std::string text(3 * bytes.size(), '\0');
-  char *from = bytes.data(), *to = text.data();
-  size_t unread = bytes.size(), room = text.size();
-  iconv(converter, &from, &unread, &to, &room);
-  iconv_close(converter);
-  if (unread > 0) return refused;
-  text.resize(text.size() - room);
-  return text;
-}
 
 std::string Trimmed(absl::string_view cell) {
   return std::string(absl::StripAsciiWhitespace(cell));
@@ -54,18 +37,8 @@ std::string CellOfJson(const nlohmann::json& json) {
 
 }  // namespace
 
-absl::StatusOr<std::string> DecodeTableText(std::string bytes) {
-  const char* encoding = nullptr;
-  if (absl::StartsWith(bytes, "\xFF\xFE") || (bytes.size() > 1 && bytes[1] == '\0')) {
-    encoding = "UTF-16LE";
-  } else if (absl::StartsWith(bytes, "\xFE\xFF") || (bytes.size() > 1 && bytes[0] == '\0')) {
-    encoding = "UTF-16BE";
-  } else if (ValidUtf8(bytes) != bytes) {
-    encoding = "WINDOWS-1252";
-  }
-  if (encoding != nullptr) {
-    GG_ASSIGN_OR_RETURN(bytes, Transcode(std::move(bytes), encoding));
-  }
+absl::StatusOr<std::string> DecodeTableText(std::string bytes, const std::string& encoding) {
+  GG_ASSIGN_OR_RETURN(bytes, DecodeText(std::move(bytes), encoding));
   return absl::StrReplaceAll(bytes, {{"\r\n", "\n"},
                                      {"\r", "\n"},
                                      {"\uFEFF", ""},

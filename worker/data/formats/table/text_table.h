@@ -15,8 +15,8 @@
 
 namespace gg {
 
-// UTF-8, UTF-16 or Windows-1252 with any line ends, as UTF-8 with "\n".
-absl::StatusOr<std::string> DecodeTableText(std::string bytes);
+// As DecodeText, and with "\n" for any line end.
+absl::StatusOr<std::string> DecodeTableText(std::string bytes, const std::string& encoding = "");
 
 // Empty, or as pandas, R and spreadsheets write a missing value. "None", "-" and "?" may be classes.
 bool IsMissingValue(absl::string_view cell);

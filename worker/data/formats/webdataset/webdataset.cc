@@ -21,6 +21,7 @@
 #include "core/status.h"
 #include "core/utf8.h"
 #include "worker/data/formats/record_index.h"
+#include "worker/data/formats/text_encoding.h"
 #include "worker/data/formats/webdataset/shard_list.h"
 #include "worker/data/formats/webdataset/shard_source.h"
 #include "worker/data/formats/webdataset/tar_samples.h"
@@ -176,9 +177,10 @@ absl::StatusOr<std::vector<std::string>> ReadClassNames(const ShardList& list, H
     const absl::StatusOr<std::string> file = ReadClassFile(path, http, options);
     if (absl::IsNotFound(file.status())) continue;
     GG_RETURN_IF_ERROR(file.status());
-    const std::string text = absl::StrReplaceAll(
-        absl::StripTrailingAsciiWhitespace(absl::StripPrefix(*file, "\xEF\xBB\xBF")),
-        {{"\r\n", "\n"}, {"\r", "\n"}});
+    const absl::StatusOr<std::string> decoded = DecodeText(*file, options.encoding);
+    GG_RETURN_IF_ERROR(Annotate(decoded.status(), DisplayPath(path)));
+    const std::string text = absl::StrReplaceAll(absl::StripTrailingAsciiWhitespace(*decoded),
+                                                 {{"\r\n", "\n"}, {"\r", "\n"}});
     if (text.empty()) continue;
     if (std::count(text.begin(), text.end(), '\n') > kMaxShardLabel) {
       return absl::InvalidArgumentError(absl::StrCat(DisplayPath(path), ": has more than ",

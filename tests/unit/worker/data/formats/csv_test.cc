@@ -74,6 +74,7 @@ TEST_F(CsvTest, ReadsFeaturesAndNamedClasses) {
 }
 
 TEST_F(CsvTest, EveryWayToSaveATableGivesTheCleanOne) {
+  options_.guess_task = true;
   const uint64_t clean = Open(Table(kClean)).fingerprint;
   std::string utf16 = "\xFF\xFE";
   for (const char c : absl::StrReplaceAll(kClean, {{",", "\t"}})) utf16 += {c, '\0'};
@@ -117,6 +118,7 @@ TEST_F(CsvTest, SkipsIncompleteRowsOnRequest) {
 }
 
 TEST_F(CsvTest, AnswersAndIdentifiersAreNoInputs) {
+  options_.guess_task = true;
   std::string text = "Id,n,PassengerId,town,size,paid,kind_code,kind\n";
   for (int i = 0; i < 10; ++i)
     absl::StrAppend(&text, 7 * i, ",", i + 1, ",", 3 * i, ",Ulm,", i * i, ",yes,", i % 2, ",k",
@@ -127,6 +129,120 @@ TEST_F(CsvTest, AnswersAndIdentifiersAreNoInputs) {
        {"column kind is taken as the answer, because it is the last", "n is no input",
         "PassengerId is no input", "line 2, column town", "kind_code is no input"})
     EXPECT_THAT(WarningsOf(data), HasSubstr(said));
+}
+
+TEST_F(CsvTest, AJobThatStatesItsColumnsIgnoresTheirNames) {
+  const std::string rows = "x,7,1.5,3\ny,4,2.5,1\nx,9,0.5,8\n";
+  const auto open = [&](const std::string& header, const char* answer, const char* ignored) {
+    DataSpec spec = Table(header + rows);
+    spec.answer_columns = {answer};
+    spec.ignored_columns = {ignored};
+    return OpenData(spec, options_);
+  };
+  const OpenedData plain = open("p,q,r,s\n", "p", "q").value();
+  EXPECT_THAT(FloatsOf(*plain.train, 0), ElementsAre(1.5, 3));
+  for (const char* header : {"p,q,label,id\n", "p,q,p_code,user_id\n", "p,q,Unnamed: 0,y\n"}) {
+    const OpenedData renamed = open(header, "p", "q").value();
+    EXPECT_EQ(renamed.fingerprint, plain.fingerprint) << header;
+    EXPECT_EQ(WarningsOf(renamed), WarningsOf(plain)) << header;
+  }
+  EXPECT_THAT(open("p,key,r,s\n", "p", "q").status().message(), HasSubstr("data.ignored_columns"));
+  EXPECT_THAT(open("k,q,r,s\n", "p", "q").status().message(), HasSubstr("has no column p"));
+}
+
+TEST_F(CsvTest, ANewJobIsRefusedWhereNamesWouldChooseAndAResumedOneIsNot) {
+  const std::pair<const char*, const char*> cases[] = {
+      {"label,a,b\n0,5,1\n1,3,0\n", "set data.answer_columns: [label],"},
+      {"id,a,kind\n7,5,x\n2,3,y\n", "[kind] and data.ignored_columns: [id]"},
+      {"400,410,label\n7,5,x\n2,3,y\n", "set data.answer_columns: [label],"}};
+  for (const auto& [text, fields] : cases) {
+    DataSpec spec = Table(text);
+    options_.resumes = false;
+    ExpectRefused(spec, kInvalid, "does not go by their names", fields);
+    options_.resumes = true;
+    const OpenedData resumed = Open(spec);
+    options_.resumes = false;
+    spec.answer_columns = resumed.answer_columns;
+    spec.ignored_columns = resumed.ignored_columns;
+    EXPECT_EQ(Open(spec).fingerprint, resumed.fingerprint) << text;
+  }
+}
+
+TEST_F(CsvTest, TheNameOfTheAnswerDoesNotChooseAJobsTask) {
+  const auto scattered = [](int i) { return i % 40 * 7; };
+  EXPECT_FALSE(OpenData(Table(Answers("k", scattered)), options_).ok());
+  DataSpec spec = Table(Answers("class", scattered));
+  ExpectRefused(spec, kInvalid, "does not go by its name", "set data.task: classes");
+  spec.task = "classes";
+  EXPECT_EQ(Open(spec).train->classes, 40);
+}
+
+TEST_F(CsvTest, GuessesNoEncoding) {
+  DataSpec spec = Table("a,label\n1,x\n2,\xE4\xE0\n");
+  ExpectRefused(spec, kInvalid, "t.csv: line 3: is not text in UTF-8", "data.encoding");
+  spec.encoding = "windows-1251";
+  EXPECT_THAT(Open(spec).train->class_names, ElementsAre("x", "\u0434\u0430"));
+  spec.encoding = "latin1";
+  EXPECT_THAT(Open(spec).train->class_names, ElementsAre("x", "\u00E4\u00E0"));
+  spec.encoding = "klingon";
+  ExpectRefused(spec, kInvalid, "data.encoding klingon is unknown", "iconv -l");
+
+  const uint64_t clean = Open(Table(kClean)).fingerprint;
+  std::string utf16;
+  std::string utf32("\xFF\xFE\0\0", 4);
+  for (const char c : std::string(kClean)) {
+    utf16 += {'\0', c};
+    utf32 += {c, '\0', '\0', '\0'};
+  }
+  spec = Table(utf16);
+  ExpectRefused(spec, kInvalid, "line 1: is not text in UTF-8", "data.encoding");
+  spec.encoding = "utf-16be";
+  EXPECT_EQ(Open(spec).fingerprint, clean);
+  Table(utf32);  // Its mark wins over the field.
+  EXPECT_EQ(Open(spec).fingerprint, clean);
+}
+
+TEST_F(CsvTest, ATooWideTableGetsTheLimit) {
+  std::string text = "label";
+  for (int column = 0; column < 1 << 18; ++column) text += ",c";
+  ExpectRefused(Table(text + "\n0,1\n"), kInvalid, "t.csv: line 1", "more than 262144 columns");
+}
+
+TEST_F(CsvTest, ReadsTheShardsThatProgramsWrite) {
+  const std::vector<std::string> layouts[] = {
+      {"part-00001-6f1c-c000.csv", "part-00002-6f1c-c000.csv", "part-00003-6f1c-c000.csv"},
+      {"export-0.csv", "export-1.csv", "export-2.csv"},
+      {"0a6f1c2b7e1d4c0f8a6f1c2b7e1d4c0f-0.csv", "ab6f1c2b7e1d4c0f8a6f1c2b7e1d4c0f-0.csv",
+       "f96f1c2b7e1d4c0f8a6f1c2b7e1d4c0f-0.csv"}};
+  for (const std::vector<std::string>& names : layouts) {
+    const std::string directory = names[0].substr(0, 2) + "/";
+    folder_.Write(directory + names[0], "");
+    folder_.Write(directory + names[1], kClean);
+    folder_.Write(directory + names[2], "rate,area,label\n1,2,low\n3,4,top\n");
+    const OpenedData data = Open(Auto(directory));
+    EXPECT_EQ(data.train->size() + data.test->size(), 6) << names[0];
+    EXPECT_THAT(WarningsOf(Open(Auto(directory + names[1]))), HasSubstr("one of 3 shards"));
+    folder_.Write(directory + names[2], "area,rate,age,label\n1,2,3,low\n");
+    ExpectRefused(Auto(directory), kInvalid, names[2], "has other columns");
+  }
+  folder_.Write("years/sales_2023.csv", kClean);
+  folder_.Write("years/sales_2024.csv", kClean);
+  ExpectRefused(Auto("years"), kInvalid, "several tables", "sales_2023.csv, sales_2024.csv");
+}
+
+TEST_F(CsvTest, DirectoriesGiveSplitsAndColumns) {
+  folder_.Write("d/partial-train/site=1/year=2020/a.csv", "a,label\n1.5,x\n");
+  folder_.Write("d/partial-train/site=1/year=202%31/b.csv", "a,label\n2.5,y\n");
+  folder_.Write("d/test.csv/site=1/year=2022/c.csv", "a,label\n3.5,y\n");
+  const OpenedData data = Open(Auto("d"));
+  EXPECT_THAT(data.train->feature_names, ElementsAre("a", "year"));
+  EXPECT_THAT(FloatsOf(*data.train, 0), ElementsAre(2.5, 2021));
+  EXPECT_THAT(FloatsOf(*data.test, 0), ElementsAre(3.5, 2022));
+  for (const char* name : {"e/env=dev/a.csv", "e/env=prod/a.csv"}) folder_.Write(name, kClean);
+  EXPECT_TRUE(Open(Auto("e")).held_out);
+  options_.feature_names = data.train->feature_names;
+  const auto inputs = OpenInputs({folder_.In("d/test.csv/site=1/year=2022/c.csv")}, options_);
+  EXPECT_THAT(FloatsOf(*inputs.value(), 0), ElementsAre(3.5, 2022));
 }
 
 TEST_F(CsvTest, MatchesTheColumnsOfTheSplitsByName) {
@@ -210,7 +326,10 @@ TEST_F(CsvTest, TheJobSettlesTheTask) {
   DataSpec ratings = Table(Answers("rating", [](int i) { return i % 5 + 1; }));
   EXPECT_THAT(Open(ratings).train->class_names, ElementsAre("1", "2", "3", "4", "5"));
   options_.float_targets = true;
-  EXPECT_THAT(WarningsOf(Open(ratings)), HasSubstr("needs targets from 0 to 1"));
+  ExpectRefused(ratings, kInvalid, "does not go by its name", "set data.task: numbers");
+  EXPECT_THAT(WarningsOf(Open(Table(Answers("y", [](int i) { return 90000 + i * 731; })))),
+              HasSubstr("needs targets from 0 to 1"));
+  ratings = Table(Answers("rating", [](int i) { return i % 5 + 1; }));
   options_.squared_error = true;
   EXPECT_EQ(Open(ratings).train->targets, 1);
   ratings.task = "classes";
@@ -226,6 +345,7 @@ TEST_F(CsvTest, ARowMayHaveSeveralLabels) {
   const OpenedData lists = Open(Table("a,labels\n1,x|y\n2,y\n4,x\n"));
   EXPECT_EQ(lists.task, "labels");
   EXPECT_THAT(FloatsOf(*lists.train, 1), ElementsAre(2, 0, 1));
+  options_.guess_task = true;
   const OpenedData columns = Open(Table("a,label_x,label_y\n1,1,1\n2,0,1\n4,1,0\n"));
   EXPECT_EQ(columns.task, "labels");
   EXPECT_THAT(FloatsOf(*columns.train, 1), ElementsAre(2, 0, 1));

@@ -106,6 +106,36 @@ TEST_F(ImageTargetsTest, DirectoriesNamedByNumbersAreClassesUnlessTheJobSaysOthe
   EXPECT_EQ(Open(spec).train->targets, 1);
 }
 
+TEST_F(ImageTargetsTest, AJobNamesTheColumnsOfLabelsAndSplits) {
+  constexpr auto kInvalid = absl::StatusCode::kInvalidArgument;
+  const std::string rows = "0.png,a,x,0\n1.png,b,x,0\n2.png,a,y,1\n3.png,b,y,1\n";
+  DataSpec spec = Table("image,label,source,is_valid\n" + rows);
+  ExpectRefused(spec, kInvalid, "data.answer_columns: [label]", "data.split_column: is_valid");
+  options_.resumes = true;
+  const OpenedData resumed = Open(spec);
+  EXPECT_THAT(NamesOf(*resumed.test), ElementsAre("2.png", "3.png"));
+
+  options_.resumes = false;
+  Table("image,p,label,q\n" + rows);
+  spec.answer_columns = {"p"};
+  spec.split_column = "q";
+  EXPECT_EQ(Open(spec).fingerprint, resumed.fingerprint);
+  spec.split_column = "is_valid";
+  ExpectRefused(spec, kInvalid, "is_valid", "data.split_column");
+  Table("image,other\n0.png,a\n1.png,b\n2.png,a\n3.png,b\n");
+  ExpectRefused(spec, kInvalid, "no table with the column(s) p", "data.answer_columns");
+}
+
+TEST_F(ImageTargetsTest, ATableInAnotherEncodingIsNotPassedOver) {
+  DataSpec spec = Table("image,label\n0.png,a\n1.png,\xE9\n2.png,a\n3.png,\xE9\n");
+  ExpectRefused(spec, absl::StatusCode::kInvalidArgument, "labels.csv: line 3", "data.encoding");
+  spec.encoding = "windows-1252";
+  EXPECT_THAT(Open(spec).train->class_names, ElementsAre("a", "\u00E9"));
+  WritePets("pets");
+  folder_.Write("pets/all.csv", "image,split,note\ncat/0.png,test,\xE9\n");
+  EXPECT_THAT(WarningsOf(Open(Auto("pets"))), HasSubstr("all.csv: line 2: is not text in UTF-8"));
+}
+
 TEST_F(ImageTargetsTest, InputsNeedNoAnswers) {
   WriteImages({"new/z.png", "new/deep/a.png"});
   folder_.Write("new/notes.txt", "text");
