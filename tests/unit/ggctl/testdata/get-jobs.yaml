@@ -111,7 +111,6 @@ items:
         encoding: fp32
         topk_share: 0.01
         tune: none
-        tune_except: []
         max_loss_gap: 0.05
         push_probability: 0.1
         elastic_beta: 0.9
@@ -159,6 +158,7 @@ items:
         resume_job: ""
         save_wait_seconds: 1800.0
         time_share: 0.0
+      chosen: []
     status:
       state: Succeeded
       reason: ""
