@@ -106,6 +106,7 @@ def test_kubernetes_accepts_a_run_with_an_example_of_every_value(version):
 def test_ggctl_gets_the_job_that_the_values_describe(values, expected, tmp_path):
     job = job_of(values)
     spec = training_spec(job, tmp_path)
+    del spec["chosen"]
     fields = {f"{section}.{name}": value for section in spec for name, value in spec[section].items()}
     assert {path: fields[path] for path in expected} == expected
     assert job["spec"]["completions"] == job["spec"]["parallelism"] == fields["workers.max"]
