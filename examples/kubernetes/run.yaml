@@ -143,8 +143,10 @@ spec:
                 create it from a certificate of the role worker, or set tls.workerSecret"
                 security=--tls=/etc/gossipgrad/worker
               fi
+              any=0.0.0.0
+              case $GG_RUN_POD_IP in *:*) any='[::]' ;; esac
               exec gg-worker --coordinator="$GG_RUN_COORDINATOR" $security --job="$GG_RUN_NAME" --worker-id="$GG_RUN_POD" \
-                --listen=0.0.0.0:7080 --advertise-host="$GG_RUN_POD_IP" --http-listen=0.0.0.0:7081 --topology=host="$GG_RUN_NODE" \
+                --listen="$any:7080" --advertise-host="$GG_RUN_POD_IP" --http-listen="$any:7081" --topology=host="$GG_RUN_NODE" \
                 --cache-dir=/tmp/gossipgrad --log-format=text --threads="$GG_RUN_CPUS" --allow-scripts \
                 ${GG_RUN_PUBLIC_METRICS:+--public-metrics} --coordinator-timeout-seconds=120 --grace-seconds=110
           image: "registry.example.com/train:1"

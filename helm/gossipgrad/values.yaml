@@ -15,6 +15,9 @@ commonLabels: {}
 # -- Annotations of all objects
 # @schema {$ref: strings}
 commonAnnotations: {}
+# -- Listen on IPv6. Set it where Pods have only IPv6 addresses, or have that family first
+# @schema {added: true}
+ipv6: false
 # -- Extra objects, as maps or strings; rendered as templates
 # @schema {$ref: objects}
 extraObjects: []
@@ -498,10 +501,10 @@ networkPolicy:
   # @schema {$ref: egress}
   bucketEgress:
     - ports: [{protocol: TCP, port: 443}]
-  # -- Further rules, by which only the coordinator gets its key for that bucket. The default allows the agent of EKS Pod Identity
+  # -- Further rules, by which only the coordinator gets its key for that bucket. The default allows the agent of EKS Pod Identity, at its IPv4 and its IPv6 address
   # @schema {$ref: egress}
   credentialEgress:
-    - to: [{ipBlock: {cidr: 169.254.170.23/32}}]
+    - to: [{ipBlock: {cidr: 169.254.170.23/32}}, {ipBlock: {cidr: "fd00:ec2::23/128"}}]
       ports: [{protocol: TCP, port: 80}]
 
 # Prometheus Operator objects, and dashboards for Grafana's sidecar.

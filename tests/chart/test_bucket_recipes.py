@@ -170,4 +170,5 @@ def test_the_coordinator_reaches_only_what_its_bucket_needs(values, reaches_agen
     policy = next(item for item in objects if item["kind"] == "NetworkPolicy")
     assert policy["metadata"]["name"].endswith("-coordinator")
     assert (allows(policy, *AGENT), allows(policy, SERVER, 443)) == (reaches_agent, reaches_bucket)
+    assert allows(policy, "fd00:ec2::23", 80) == reaches_agent
     assert not allows(policy, SERVER, 80)

@@ -79,7 +79,7 @@ class Release:
             env |= {"PATH": f"{BIN}:{os.environ['PATH']}", "HOME": str(directory), "GG_RUN_COORDINATOR": self.address(), "GG_RUN_TLS": published["tls"],
                     "GG_RUN_NAME": name, "GG_RUN_UID": name, "GG_RUN_POD": name, "GG_RUN_POD_IP": "127.0.0.1", "GG_RUN_NODE": "node", "GG_RUN_CPUS": "1"}
             places = {mount["mountPath"]: str(directory / mount["name"]) for mount in container["volumeMounts"]}
-            places |= {"0.0.0.0:7080": "127.0.0.1:0", "0.0.0.0:7081": "127.0.0.1:0"}
+            places |= {"$any:7080": "127.0.0.1:0", "$any:7081": "127.0.0.1:0"}
             command = arguments({"args": [*container["command"], *container.get("args", [])]}, places, {})
             subprocess.run(list(command), env=env, cwd=directory, check=True, timeout=PATIENCE)
 

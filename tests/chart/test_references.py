@@ -131,3 +131,10 @@ def test_the_cache_is_writable_and_jobs_reach_neither_it_nor_the_keys(profile):
     assert any(cache.is_relative_to(mount["mountPath"]) and not mount.get("readOnly") for mount in worker["volumeMounts"])
     for private in (cache, pathlib.PurePath(flags.get("--tls", "/"))):
         assert not private.is_relative_to(flags["--job-files"])
+
+
+def test_with_ipv6_the_daemons_listen_on_that_family(profile):
+    objects = render(profile, flags=("--set=ipv6=true",))
+    listens = [word for component in ("coordinator", "worker") for word in daemon(objects, component)["args"] if "listen=" in word]
+    assert len(listens) == 4
+    assert all(re.fullmatch(r"--(http-)?listen=\[::\]:\d+", word) for word in listens)

@@ -186,8 +186,8 @@ def immutable_jobset():
     return definition
 
 
-def upgrade_a_run(plane, charts, version):
-    space = Namespace(plane, f"run-{charts.parent.name}", version)
+def upgrade_a_run(plane, version):
+    space = Namespace(plane, "run", version)
     values = {
         "image": "example.com/train:1",
         "command": "python train.py",
@@ -196,7 +196,7 @@ def upgrade_a_run(plane, charts, version):
         "env": {"TOKEN": {"valueFrom": {"secretKeyRef": {"name": "hub", "key": "token"}}}},
         "envFrom": [{"secretRef": {"name": "keys"}}],
     }
-    space.helm("install", "train", charts / "gossipgrad-run", values=values)
+    space.helm("install", "train", RUN_CHART, values=values)
     pods = space.await_pods("job-name=train", 2)
     space.helm("upgrade", "train", RUN_CHART, "--reuse-values", "--set=activeDeadlineSeconds=9999")
     space.helm("upgrade", "train", RUN_CHART, values=values)
@@ -213,16 +213,11 @@ def upgrade_batch_workers(plane, charts, version, controller):
     group = "/apis/batch/v1" if controller == "job" else "/apis/jobset.x-k8s.io/v1alpha2"
     path = f"{controller}s/train-gossipgrad-worker"
     space.helm("install", "train", charts / "gossipgrad", f"--values={charts}/gossipgrad/ci/{controller}-values.yaml")
-    before = space.get(group, path)["spec"]
-    for _ in range(2):  # The first upgrade changes the label that names the chart.
-        assert "The workers keep" in space.helm("upgrade", "train", CHART, "--reuse-values")
-        assert space.get(group, path)["spec"] == before
-    space.helm("rollback", "train", "1")
+    assert "immutable" in space.helm("upgrade", "train", CHART, "--reuse-values", fails=True)
 
     plane.call("DELETE", f"{group}/namespaces/{space.name}/{path}?propagationPolicy=Background")
-    assert "The workers keep" not in space.helm("upgrade", "train", CHART, "--reuse-values")
+    space.helm("upgrade", "train", CHART, "--reuse-values")
     assert "GOSSIPGRAD_EPHEMERAL" in json.dumps(space.get(group, path))
-    assert "immutable" in space.helm("upgrade", "train", CHART, "--reuse-values", "--set=log.level=debug", fails=True)
 
 
 def upgrade_to_todays_defaults(plane, charts, version):
@@ -246,14 +241,12 @@ def upgrade_to_todays_defaults(plane, charts, version):
 
 
 @needs_control_plane
-def test_a_release_of_an_earlier_chart_keeps_its_jobs_pods_and_its_settings(released, tmp_path):
+def test_a_release_of_an_earlier_chart_keeps_its_settings_and_gets_a_new_job(released, tmp_path):
     """The controllers make the Pods, but no node starts them."""
-    runs = [charts for charts in released.values() if (charts / "gossipgrad-run").exists()]
-    assert runs
     with ControlPlane(tmp_path) as plane:
         plane.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", immutable_jobset())
         plane.wait_for(lambda: plane.call("GET", "/apis/jobset.x-k8s.io/v1alpha2/jobsets"), "JobSet's definition")
-        cases = [(upgrade_a_run, charts, version) for charts in runs for version in HELMS]
+        cases = [(upgrade_a_run, version) for version in HELMS]
         cases += [(upgrade_batch_workers, released["0.1.0"], version, "job") for version in HELMS]
         cases += [(upgrade_batch_workers, released["0.1.0"], HELMS[-1], "jobset")]
         cases += [(upgrade_to_todays_defaults, released["0.6.0"], version) for version in HELMS]

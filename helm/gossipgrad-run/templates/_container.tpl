@@ -2,14 +2,13 @@
 {{- define "run.resources" -}}
 {{- $gpus := int (include "run.training" . | fromJson).gpus }}
 {{- $resources := include "run.withoutNulls" .Values.resources | fromYaml }}
-{{- $existing := include "run.existingContainer" . | fromJson | dig "resources" "requests" dict }}
 {{- $shares := max 1 $gpus }}
 {{- range $name, $amount := dict "cpu" (toString $shares) "memory" (printf "%dGi" (mul 2 $shares)) }}
 {{- if eq (get (default dict $resources.requests) $name | toString) "auto" }}
 {{- $limit := get (default dict $resources.limits) $name }}
 {{- /* An amount that grows could exceed the limit, and Kubernetes would refuse the Job. */}}
 {{- if and $limit (gt $gpus 1) }}{{ $amount = $limit }}{{ end }}
-{{- $_ := set $resources.requests $name (get $existing $name | default $amount) }}
+{{- $_ := set $resources.requests $name $amount }}
 {{- end }}
 {{- end }}
 {{- with $gpus }}{{ $resources = mergeOverwrite $resources (dict "limits" (dict "nvidia.com/gpu" .)) }}{{ end }}
@@ -30,16 +29,15 @@
 {{- define "run.scratch" -}}
 {{- $scratch := dict "/tmp" "tmp" "/var/lib/gossipgrad" "work" "/dev/shm" "shm" }}
 {{- range .Values.volumeMounts }}{{ $_ := unset $scratch (clean .mountPath) }}{{ end }}
-{{- if not (include "run.oneContainer" . | fromJson) }}{{ $_ := set $scratch "/run/gossipgrad-submission" "submission" }}{{ end }}
-{{- toJson $scratch }}
+{{- set $scratch "/run/gossipgrad-submission" "submission" | toJson }}
 {{- end }}
 
 {{/*
-Takes (list ROOT ROLES), and prints what both containers have, with the keys of these roles. ggctl needs the user's
+Takes (list ROOT ROLE), and prints what both containers have, with the key of that role. ggctl needs the user's
 variables and volumes too, since a job file can refer to them. Equal resources add nothing to the Pod's request.
 */}}
 {{- define "run.container" -}}
-{{- $roles := last . }}
+{{- $role := last . }}
 {{- with first . -}}
 image: {{ required "image is required: --set image=REGISTRY/train:1" .Values.image | quote }}
 {{- with .Values.imagePullPolicy }}
@@ -49,12 +47,11 @@ resources:
   {{- include "run.resources" . | fromJson | toYaml | nindent 2 }}
 env:
   {{- include "run.env" . | trim | nindent 2 }}
-{{- $masksSecrets := include "run.masksSecrets" . }}
 {{- with .Values.envFrom }}
 envFrom:
   {{- toYaml . | nindent 2 }}
   {{- range $index, $source := . }}
-  {{- with and $masksSecrets $source.secretRef }}
+  {{- with $source.secretRef }}
   - prefix: {{ printf "GOSSIPGRAD_MASK_%d_%s" $index (default "" $source.prefix) | quote }}
     secretRef: {{ toJson . }}
   {{- end }}
@@ -67,7 +64,7 @@ volumeMounts:
   {{- range $path, $name := include "run.scratch" . | fromJson }}
   - {name: gossipgrad-{{ $name }}, mountPath: {{ $path }}}
   {{- end }}
-  {{- range compact (append $roles (and .Values.files "files")) }}
+  {{- range compact (list $role (and .Values.files "files")) }}
   - {name: gossipgrad-{{ . }}, mountPath: /etc/gossipgrad/{{ . }}, readOnly: true}
   {{- end }}
   {{- with .Values.volumeMounts }}
@@ -80,15 +77,12 @@ volumeMounts:
 {{- define "run.env" -}}
 {{- $jobFile := include "run.jobFile" . }}
 {{- $resources := include "run.resources" . | fromJson }}
-{{- $masksSecrets := include "run.masksSecrets" . }}
 {{- range $name, $key := dict "GG_RUN_COORDINATOR" "coordinator" "GG_RUN_TLS" "tls" }}
 - name: {{ $name }}
   valueFrom: {configMapKeyRef: {name: {{ include "run.clusterConfigMap" $ }}, key: {{ $key }}}}
 {{- end }}
-{{- if not (include "run.oneContainer" . | fromJson) }}
 - name: GG_RUN_PUBLIC_METRICS
   valueFrom: {configMapKeyRef: {name: {{ include "run.clusterConfigMap" . }}, key: publicMetrics, optional: true}}
-{{- end }}
 {{- range $name, $path := dict
       "GG_RUN_NAME" "metadata.labels['batch.kubernetes.io/job-name']"
       "GG_RUN_UID" "metadata.labels['batch.kubernetes.io/controller-uid']"
@@ -104,7 +98,7 @@ volumeMounts:
 {{- range $name, $value := .Values.env }}{{ $_ := set $env $name $value }}{{ end }}
 {{- /* The worker masks the values of GOSSIPGRAD_MASK_* in a script's output. */}}
 {{- range $name, $value := .Values.env }}
-{{- if and $masksSecrets (kindIs "map" $value) }}
+{{- if kindIs "map" $value }}
 {{- if dig "valueFrom" "secretKeyRef" "" $value }}{{ $_ := set $env (print "GOSSIPGRAD_MASK_" $name) $value }}{{ end }}
 {{- end }}
 {{- end }}

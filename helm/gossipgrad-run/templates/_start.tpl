@@ -43,8 +43,10 @@ cat /run/gossipgrad-submission/output
 read -r code </run/gossipgrad-submission/code
 [ "$code" = 0 ] || exit "$code"
 {{ include "run.prepare" (list . "worker" "gg-worker" "--insecure-network") }}
+any=0.0.0.0
+case $GG_RUN_POD_IP in *:*) any='[::]' ;; esac
 exec gg-worker --coordinator="$GG_RUN_COORDINATOR" $security --job="$GG_RUN_NAME" --worker-id="$GG_RUN_POD" \
-  --listen=0.0.0.0:7080 --advertise-host="$GG_RUN_POD_IP" --http-listen=0.0.0.0:7081 --topology=host="$GG_RUN_NODE" \
+  --listen="$any:7080" --advertise-host="$GG_RUN_POD_IP" --http-listen="$any:7081" --topology=host="$GG_RUN_NODE" \
   {{- $defaults := dict "--threads" "\"$GG_RUN_CPUS\"" "--cache-dir" "/tmp/gossipgrad" "--log-format" "text" }}
   {{- if and $training.gpus (not $training.isScript) }}{{ $_ := set $defaults "--device" "cuda" }}{{ end }}
   {{- range .Values.extraArgs }}

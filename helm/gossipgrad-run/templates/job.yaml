@@ -1,6 +1,5 @@
 {{- $training := include "run.training" . | fromJson }}
 {{- $secrets := include "run.secrets" . | fromJson }}
-{{- $oneContainer := include "run.oneContainer" . | fromJson }}
 {{- $tolerations := default list .Values.tolerations }}
 {{- if $training.gpus }}
 {{- $tolerations = append $tolerations (dict "key" "nvidia.com/gpu" "operator" "Exists" "effect" "NoSchedule") }}
@@ -44,16 +43,14 @@ spec:
       - action: Ignore
         onPodConditions: [{type: DisruptionTarget, status: "True"}]
       - action: Ignore
-        onExitCodes: { {{- if $oneContainer }}containerName: worker, {{ end }}operator: In, values: [143]}
+        onExitCodes: {operator: In, values: [143]}
   template:
     metadata:
       labels:
         {{- include "run.labels" . | nindent 8 }}
-      {{- $annotations := empty $oneContainer | ternary (dict "kubectl.kubernetes.io/default-container" "worker") dict }}
-      {{- with merge (dict) (default dict .Values.podAnnotations) $annotations }}
       annotations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+        {{- $default := dict "kubectl.kubernetes.io/default-container" "worker" }}
+        {{- merge (dict) (default dict .Values.podAnnotations) $default | toYaml | nindent 8 }}
     spec:
       restartPolicy: Never
       automountServiceAccountToken: false
@@ -70,7 +67,6 @@ spec:
       {{- range $key, $value := set $placement "tolerations" $tolerations }}
       {{- if $value }}{{ dict $key $value | toYaml | nindent 6 }}{{ end }}
       {{- end }}
-      {{- if not $oneContainer }}
       initContainers:
         - name: submit
           # These are arguments of `ggctl apply`.
@@ -82,23 +78,15 @@ spec:
             - |
               {{- include "run.submit" . | nindent 14 }}
             - submit
-          {{- include "run.container" (list . (list "submit")) | nindent 10 }}
-      {{- end }}
+          {{- include "run.container" (list . "submit") | nindent 10 }}
       containers:
         - name: worker
-          {{- if $oneContainer }}
-          args:
-            {{- include "run.applyArguments" . | trim | nindent 12 }}
-          command: {{ toJson $oneContainer.command }}
-          {{- include "run.container" (list . (list "submit" "worker")) | nindent 10 }}
-          {{- else }}
           command:
             - sh
             - -ec
             - |
               {{- include "run.start" . | nindent 14 }}
-          {{- include "run.container" (list . (list "worker")) | nindent 10 }}
-          {{- end }}
+          {{- include "run.container" (list . "worker") | nindent 10 }}
           ports:
             - {name: transport, containerPort: 7080}
             - {name: http, containerPort: 7081}

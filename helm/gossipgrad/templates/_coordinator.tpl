@@ -5,8 +5,8 @@
 {{- end }}
 
 {{- define "gossipgrad.coordinator.args" -}}
-- --listen=0.0.0.0:{{ .Values.coordinator.ports.grpc }}
-- --http-listen=0.0.0.0:{{ .Values.coordinator.ports.http }}
+- --listen={{ include "gossipgrad.anyAddress" . }}:{{ .Values.coordinator.ports.grpc }}
+- --http-listen={{ include "gossipgrad.anyAddress" . }}:{{ .Values.coordinator.ports.http }}
 - --store=/var/lib/gossipgrad/store.db
 {{- with .Values.coordinator.filesBucket }}
 - {{ printf "--files-bucket=%s" . | quote }}

@@ -96,3 +96,8 @@ only the registry or only the repository rely, and which --reuse-values keeps. *
 {{- $own := include (printf "gossipgrad.%s.name" (last .)) (first .) }}
 {{- $account.name | default (ternary $own "default" $account.create) }}
 {{- end }}
+
+{{/* Prints the address on which a daemon listens. A kernel without IPv6 would refuse [::]. */}}
+{{- define "gossipgrad.anyAddress" -}}
+{{ if .Values.ipv6 }}[::]{{ else }}0.0.0.0{{ end }}
+{{- end }}

@@ -31,37 +31,8 @@ null, which means no rules, or if --reuse-values has brought defaults that lack 
 bucketEgress:
   - ports: [{protocol: TCP, port: 443}]
 credentialEgress:
-  - to: [{ipBlock: {cidr: 169.254.170.23/32}}]
+  - to: [{ipBlock: {cidr: 169.254.170.23/32}}, {ipBlock: {cidr: "fd00:ec2::23/128"}}]
     ports: [{protocol: TCP, port: 80}]
-{{- end }}
-
-{{/*
-Prints what the workers' Job or JobSet keeps, as JSON. Kubernetes refuses a change to their Pods, so an object that
-another version of the chart has made keeps them until it is deleted. For any other, the result is empty.
-  annotations  name the version that made the Pods
-  spec         the immutable fields
-*/}}
-{{- define "gossipgrad.worker.kept" -}}
-{{- $name := include "gossipgrad.worker.name" . }}
-{{- $live := dict }}
-{{- if and .Release.IsUpgrade (eq .Values.worker.controller "job") }}
-{{- $live = lookup "batch/v1" "Job" .Release.Namespace $name }}
-{{- else if and .Release.IsUpgrade (eq .Values.worker.controller "jobset") }}
-{{- $live = lookup "jobset.x-k8s.io/v1alpha2" "JobSet" .Release.Namespace $name }}
-{{- end }}
-{{- $chart := get (include "gossipgrad.labels" (list . "worker" .Values.worker.labels) | fromYaml) "helm.sh/chart" }}
-{{- $maker := dig "metadata" "annotations" "gossipgrad.dev/pods-from" (dig "metadata" "labels" "helm.sh/chart" $chart $live) $live }}
-{{- $kept := dict }}
-{{- if ne $maker $chart }}
-{{- $spec := pick $live.spec "template" "replicatedJobs" "failurePolicy" "network" }}
-{{- with $spec.template }}
-{{- /* The API server adds these labels. If Helm owned them, a rollback would try to remove them. */}}
-{{- $labels := omit .metadata.labels "controller-uid" "job-name" "batch.kubernetes.io/controller-uid" "batch.kubernetes.io/job-name" }}
-{{- $_ := set .metadata "labels" $labels }}
-{{- end }}
-{{- $kept = dict "annotations" (dict "gossipgrad.dev/pods-from" $maker) "spec" $spec }}
-{{- end }}
-{{- toJson $kept }}
 {{- end }}
 
 {{/*

@@ -18,9 +18,9 @@
 {{- else }}
 - --worker-id=$(POD_NAME)
 {{- end }}
-- --listen=0.0.0.0:{{ $worker.ports.transport }}
+- --listen={{ include "gossipgrad.anyAddress" . }}:{{ $worker.ports.transport }}
 - --advertise-host=$(POD_IP)
-- --http-listen=0.0.0.0:{{ $worker.ports.http }}
+- --http-listen={{ include "gossipgrad.anyAddress" . }}:{{ $worker.ports.http }}
 - --device={{ ternary "cuda" $worker.device (and $worker.gpu.enabled (eq $worker.device "auto") (not $worker.allowScripts)) }}
 - --threads={{ int $worker.threads }}
 - --pin={{ $worker.pin }}

@@ -1,18 +1,13 @@
 {{- $worker := .Values.worker }}
 {{- if eq $worker.controller "jobset" }}
-{{- $kept := include "gossipgrad.worker.kept" . | fromJson }}
-{{- $annotations := merge (dict) (default dict $kept.annotations) (default dict $worker.annotations) }}
 apiVersion: jobset.x-k8s.io/v1alpha2
 kind: JobSet
 metadata:
-  {{- include "gossipgrad.metadata" (list . "worker" (include "gossipgrad.worker.name" .) $worker.labels $annotations) | nindent 2 }}
+  {{- include "gossipgrad.metadata" (list . "worker" (include "gossipgrad.worker.name" .) $worker.labels $worker.annotations) | nindent 2 }}
 spec:
   {{- if ge (int $worker.job.ttlSecondsAfterFinished) 0 }}
   ttlSecondsAfterFinished: {{ int $worker.job.ttlSecondsAfterFinished }}
   {{- end }}
-  {{- if $kept }}
-  {{- toYaml $kept.spec | nindent 2 }}
-  {{- else }}
   failurePolicy:
     maxRestarts: {{ int $worker.job.maxRestarts }}
     rules:
@@ -29,5 +24,4 @@ spec:
       template:
         spec:
           {{- include "gossipgrad.worker.jobSpec" . | nindent 10 }}
-  {{- end }}
 {{- end }}
