@@ -18,6 +18,8 @@ CONTEXT = 64
 
 
 def main(directory: str, result: Path, variant: str = "") -> None:
+    if variant == "job":
+        import gossipgrad.transformers
     arguments = transformers.TrainingArguments(
         str(result.with_name("output")),
         use_cpu=True,
@@ -37,8 +39,6 @@ def main(directory: str, result: Path, variant: str = "") -> None:
     if variant == "fp16":
         trainer.accelerator.ddp_handler.comm_hook = accelerate.DDPCommunicationHookType.FP16
     elif variant == "job":
-        import gossipgrad.transformers
-
         gossipgrad.transformers.prepare(trainer)
     trainer.train()
     loss = trainer.evaluate()["eval_loss"]

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """evaluate.py RESULT ddp|job FRAMEWORK: the median seconds of the evaluation after each epoch."""
 
+import importlib
 import statistics
 import sys
 import time
@@ -13,6 +14,8 @@ from torch.utils.data import DataLoader
 import gossipgrad
 
 IS_JOB, EPOCHS, BATCH, BATCH_SECONDS = sys.argv[2] == "job", 5, 8, 0.03
+if IS_JOB:
+    importlib.import_module(f"gossipgrad.{sys.argv[3]}")
 DATA: Any = [{"labels": row} for row in torch.randn(4 * 25 * BATCH, 64, generator=torch.Generator().manual_seed(0))]
 marks: list[float] = []  # the start and the end of each evaluation
 

@@ -51,7 +51,7 @@ if ending == "finish":
 TRAINER = """
 import os, pathlib, sys, time
 import torch, transformers
-import gossipgrad
+import gossipgrad.transformers
 
 class Net(torch.nn.Linear):
     def forward(self, x):

@@ -51,7 +51,6 @@ def run(out, source, code=0, name="train.py"):
         pytest.param(PREPARE + LOOK + LOOP, None, id="kept-iterator"),
         pytest.param("assert accelerator.num_processes == 1" + JOIN, None, id="no-adapter"),
         pytest.param(READ_SIZE + PREPARE + LOOP, "world size of 1 before", id="unnamed-adapter"),
-        pytest.param(READ_SIZE + "'gossipgrad.accelerate'" + JOIN, "world size of 2 because", id="unused-adapter"),
         pytest.param(
             PREPARE + LOOK + "accelerator.register_for_checkpointing(torch.nn.Linear(1, 1))" + LOOP,
             "register_for_checkpointing() comes too late",
@@ -66,6 +65,13 @@ def test_each_sample_is_trained_and_only_a_wrong_guess_warns(tmp_path, source, w
     assert all(warning in each for each in result["warnings"])
 
 
+def test_an_adapter_that_is_imported_and_not_used_warns(tmp_path):
+    result, _ = run(tmp_path, "import gossipgrad.accelerate" + SET_UP + READ_SIZE + JOIN)
+    assert sorted((tmp_path / "read").read_text().split()) == sorted("01234567" * 2)
+    (warning,) = result["warnings"]
+    assert "world size of 2 because" in warning
+
+
 @pytest.mark.parametrize(
     ("source", "error"),
     [
@@ -75,7 +81,6 @@ def test_each_sample_is_trained_and_only_a_wrong_guess_warns(tmp_path, source, w
             "load_state() comes too late",
             id="load",
         ),
-        pytest.param("for batch in loader: train(next(iter(batch)))", "taken for a look", id="loop"),
     ],
 )
 def test_a_look_that_would_change_the_training_is_an_error(tmp_path, source, error):

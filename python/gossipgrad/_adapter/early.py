@@ -5,12 +5,9 @@ from __future__ import annotations
 
 import functools
 import importlib
-import linecache
 import multiprocessing
 import os
-import re
 import sys
-import traceback
 from typing import Any
 
 from .._base.imports import after_import
@@ -42,21 +39,8 @@ def _may_join() -> bool:
 
 
 def _will_use(*adapters: str) -> bool:
-    """Whether the script has imported one of them, or one of the files that are running names it."""
-    return any(f"gossipgrad.{adapter}" in sys.modules for adapter in adapters) or _legacy_source_names(adapters)
-
-
-def _legacy_source_names(adapters: tuple[str, ...]) -> bool:
-    """Whether the text of a running file names one of the adapters. This is a compatibility fallback.
-
-    It serves released scripts that only `import gossipgrad`. Up to here they have done the same as a script that will
-    call join(), or as a helper program that must not take the job's link, so no hook can tell them apart.
-    """
-    frames = [frame for frame, _ in traceback.walk_stack(sys._getframe())]
-    files = {f.f_code.co_filename for f in frames if f.f_globals.get("__name__", "").partition(".")[0] != "gossipgrad"}
-    text = "".join(line.partition("#")[0] for file in files for line in linecache.getlines(file))
-    names = "|".join(["gossipgrad", *re.findall(r"import gossipgrad as (\w+)", text)])
-    return bool(re.search(rf"\b({names})\.({'|'.join(adapters)})\b", text))
+    """Whether the script has imported one of them."""
+    return any(f"gossipgrad.{adapter}" in sys.modules for adapter in adapters)
 
 
 def _watch_accelerate(state: Any) -> None:

@@ -83,8 +83,8 @@ class World:
         self.is_entered = False
         if self.early_size not in (0, self._group.size):
             self._worker.warn(
-                f"the script was told a world size of {self.early_size} because it names an adapter, but after "
-                f"gossipgrad.join() its framework counts {self._group.size}. Use the adapter, or remove its name"
+                f"the script was told a world size of {self.early_size} because it imports an adapter, but after "
+                f"gossipgrad.join() its framework counts {self._group.size}. Use the adapter, or remove its import"
             )
         return self.session
 

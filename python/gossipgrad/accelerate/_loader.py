@@ -4,11 +4,8 @@
 from __future__ import annotations
 
 import contextlib
-import linecache
-import sys
 import weakref
 from collections.abc import Callable, Generator, Iterator
-from types import FrameType
 from typing import Any
 
 from accelerate.scheduler import AcceleratedScheduler
@@ -25,15 +22,6 @@ AFTER_LOOK = (
     "{} comes too late for the job, which began when the script took a batch from the training loader. Take that "
     "batch later, or from the DataLoader that you have passed to prepare()"
 )
-
-
-def _is_legacy_look(caller: FrameType) -> bool:
-    """Whether the caller's line says `next(iter(`. This is a compatibility fallback.
-
-    Released scripts look at a batch in these words on one process only, or before load_state(), where the job must
-    not begin. A loop's first batch must begin it, and both have done the same when that batch is due.
-    """
-    return "next(iter(" in linecache.getline(caller.f_code.co_filename, caller.f_lineno)
 
 
 class Loader:
@@ -147,19 +135,9 @@ class Loader:
             )
 
     def __iter__(self) -> Iterator[Any]:
-        if _is_legacy_look(sys._getframe(1)):
-            return self._look()
         iterator = self._loop()
         self._iterators.add(iterator)
         return iterator
-
-    def _look(self) -> Iterator[Any]:
-        """Yields the batches of the script's own DataLoader, which the job has not shared out."""
-        updates = self._evaluations.updates
-        for batch in self._loader:
-            yield self._placed(batch)
-            if self._evaluations.updates > updates:
-                raise UsageError("the training loop was taken for a look at a batch: move `next(iter(` off its line")
 
     def _placed(self, batch: Any) -> Any:
         accelerator = self._accelerator

@@ -2,6 +2,7 @@
 """One regression under each framework. `--plain` leaves the adapter out, for DDP. Each process writes what it did."""
 
 import argparse
+import importlib
 import json
 import os
 import time
@@ -24,6 +25,8 @@ parser.add_argument("--set", type=json.loads, default={}, help="arguments of the
 parser.add_argument("--overrides", type=json.loads, default={}, help="arguments of the adapter")
 parser.add_argument("--first", choices=("query", "move"), help="what it does with CUDA before the framework starts")
 options = parser.parse_args()
+if not options.plain:
+    importlib.import_module(f"gossipgrad.{options.framework}")
 torch.manual_seed(0)
 X = torch.randn(192, 8)
 Y = X @ torch.randn(8, 1)

@@ -21,8 +21,13 @@ OUT, WAY = Path(sys.argv[1]), sys.argv[2]
 if WAY in ("accelerate", "transformers", "folds"):
     import accelerate
     from transformers import Trainer, TrainingArguments
+
+    import gossipgrad.accelerate
+    import gossipgrad.transformers
 elif WAY != "group":
     import lightning.pytorch as pl
+
+    import gossipgrad.lightning
 
 DEVICE = job_gpu.select()
 torch.manual_seed(0)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """one_world.py KIND: scripts that rely on their framework's world and state. Run it in an empty directory."""
 
+import importlib
 import itertools
 import os
 import sys
@@ -14,6 +15,7 @@ from torch.utils.data import DataLoader
 
 import gossipgrad
 
+importlib.import_module("gossipgrad." + sys.argv[1].split("_")[0].replace("trainer", "transformers"))
 torch.manual_seed(0)
 X, net = torch.randn(48, 4), torch.nn.Sequential(torch.nn.Linear(4, 4), torch.nn.Linear(4, 4))
 

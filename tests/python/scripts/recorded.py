@@ -6,6 +6,7 @@ The main process writes down every hook, with all that a script can read there.
 """
 
 import gc
+import importlib
 import inspect
 import json
 import logging
@@ -22,6 +23,8 @@ from torch.utils.data import DataLoader
 import gossipgrad
 
 OUT, FRAMEWORK, IS_JOB = Path(sys.argv[1]), sys.argv[2], sys.argv[3] == "job"
+if IS_JOB:
+    importlib.import_module(f"gossipgrad.{FRAMEWORK}")
 torch.manual_seed(0)
 X = torch.randn(100, 4)
 DATA = [{"x": x, "labels": x.sum() + torch.randn(())} for x in X]
