@@ -5,9 +5,7 @@
 
 namespace gg {
 
-FailureCause CauseOfCode(absl::StatusCode code, bool worker_fault, bool script_fault) {
-  if (script_fault) return FailureCause::kProgram;
-  if (worker_fault) return FailureCause::kWorker;
+FailureCause CauseOfCode(absl::StatusCode code) {
   switch (code) {
     case absl::StatusCode::kInvalidArgument:
     case absl::StatusCode::kFailedPrecondition:

@@ -33,8 +33,8 @@ enum class FailurePhase : uint8_t {
   kTraining = 3,  // This lasts until the output is delivered.
 };
 
-// Returns what a status code says about the cause. The flags are those of gossipgrad.v1.Failed.
-FailureCause CauseOfCode(absl::StatusCode code, bool worker_fault, bool script_fault);
+// Returns what a status code says about the cause.
+FailureCause CauseOfCode(absl::StatusCode code);
 
 // Refines the cause of a DDP program's end by its last error. gloo and NCCL have no type for
 // another rank's end, only words.

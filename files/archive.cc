@@ -34,6 +34,7 @@ namespace io = google::protobuf::io;
 using gossipgrad::v1::ArchiveEntry;
 
 constexpr size_t kMaxEntryPath = 4096;
+constexpr uint32_t kEntryDataBytes = 1 << 20;
 constexpr int kSinkBytes = 256 << 10;
 
 bool ReadEntry(io::ZeroCopyInputStream& stream, ArchiveEntry& entry) {
@@ -100,7 +101,7 @@ absl::Status AddLinkAndTime(const std::string& root, const std::filesystem::path
 }
 
 absl::Status AddFile(const std::string& directory, const std::string& path, ArchiveKind kind,
-                     AddArchiveEntry add) {
+                     absl::FunctionRef<absl::Status(const ArchiveEntry&)> add) {
   const std::string source = absl::StrCat(directory, "/", path);
   ArchiveEntry entry;
   entry.set_path(path);
@@ -128,8 +129,8 @@ bool EndsIntact(io::GzipInputStream& stream) {
 
 }  // namespace
 
-absl::Status StreamEntries(ArchiveKind kind, ArchiveSink sink,
-                           absl::FunctionRef<absl::Status(AddArchiveEntry)> fill) {
+absl::Status StreamArchive(const std::string& directory, const std::vector<std::string>& paths,
+                           ArchiveKind kind, ArchiveSink sink) {
   SinkStream output(sink);
   io::CopyingOutputStreamAdaptor raw(&output, kSinkBytes);
   io::GzipOutputStream::Options fast;
@@ -139,19 +140,11 @@ absl::Status StreamEntries(ArchiveKind kind, ArchiveSink sink,
     const bool written = google::protobuf::util::SerializeDelimitedToZeroCopyStream(entry, &stream);
     return written ? absl::OkStatus() : output.failure();
   };
-  GG_RETURN_IF_ERROR(fill(add));
+  for (const std::string& path : paths) GG_RETURN_IF_ERROR(AddFile(directory, path, kind, add));
   ArchiveEntry last;
   last.set_last(true);
   GG_RETURN_IF_ERROR(add(last));
   return stream.Close() && raw.Flush() ? absl::OkStatus() : output.failure();
-}
-
-absl::Status StreamArchive(const std::string& directory, const std::vector<std::string>& paths,
-                           ArchiveKind kind, ArchiveSink sink) {
-  return StreamEntries(kind, sink, [&](AddArchiveEntry add) {
-    for (const std::string& path : paths) GG_RETURN_IF_ERROR(AddFile(directory, path, kind, add));
-    return absl::OkStatus();
-  });
 }
 
 absl::Status PackArchive(const std::string& directory, const std::vector<std::string>& paths,

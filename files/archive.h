@@ -27,12 +27,6 @@ enum class ArchiveKind : uint8_t {
 
 using ArchiveSink = absl::FunctionRef<absl::Status(absl::string_view)>;
 
-inline constexpr uint32_t kEntryDataBytes = 1 << 20;
-using AddArchiveEntry = absl::FunctionRef<absl::Status(const gossipgrad::v1::ArchiveEntry&)>;
-// Makes an archive of the entries that `fill` adds, each with at most kEntryDataBytes.
-absl::Status StreamEntries(ArchiveKind kind, ArchiveSink sink,
-                           absl::FunctionRef<absl::Status(AddArchiveEntry)> fill);
-
 // `paths` are relative to `directory`. Those of directories end in "/", and precede their files.
 // An error of `sink` ends it.
 absl::Status StreamArchive(const std::string& directory, const std::vector<std::string>& paths,

@@ -53,7 +53,7 @@ std::string SaveNameOf(const Artifact& artifact);
 std::vector<Artifact> NewestUnconfirmedParts(const std::vector<Artifact>& artifacts);
 
 // A listed artifact has only a list of its files, whose blocks are stored apart (file_list.h).
-// A packed one, as release 0.4 makes them, has the files themselves.
+// A packed one, as release 0.4 stored them, has the files themselves. Only download.cc unpacks it.
 inline bool IsListed(const Artifact& artifact) {
   return !artifact.list().empty();
 }

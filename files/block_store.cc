@@ -116,9 +116,12 @@ absl::Status BlockStore::ConfirmReused(const Artifact& artifact,
 
 void BlockStore::Verify(const Artifact& artifact, const std::string& hash) {
   const auto found = Find(DigestOf(artifact), hash);
+  if (!found.ok()) return;
+  Pin(artifact);
   std::string data;
-  if (!found.ok() || !absl::IsDataLoss(Read(artifact, {hash, 0, found->second.bytes}, data)))
-    return;
+  const absl::Status read = storage_.Read(found->first, found->second.bytes, data);
+  const bool is_corrupt = read.ok() ? HashOfBlock(data) != hash : absl::IsDataLoss(read);
+  if (!is_corrupt) return;
   MutexLock lock(&mu_);
   if (const auto block = blocks_.find(found->first); block != blocks_.end())
     block->second.is_corrupt = true;
@@ -269,15 +272,6 @@ absl::StatusOr<std::vector<std::string>> BlockStore::Sign(const Artifact& artifa
     GG_ASSIGN_OR_RETURN(urls.back(), storage_.Sign(use, key, block.bytes, content_md5));
   }
   return urls;
-}
-
-absl::Status BlockStore::Read(const Artifact& artifact, const FileBlock& block, std::string& data) {
-  Pin(artifact);
-  GG_ASSIGN_OR_RETURN(const auto found, Find(DigestOf(artifact), block.hash));
-  GG_RETURN_IF_ERROR(storage_.Read(found.first, block.bytes, data));
-  if (HashOfBlock(data) == block.hash) return absl::OkStatus();
-  return absl::DataLossError(
-      absl::StrCat(found.first, " in ", storage_.name(), " is corrupt: checksum mismatch"));
 }
 
 uint64_t BlockStore::HeldBytes() const {

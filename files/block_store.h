@@ -59,7 +59,6 @@ class BlockStore {
   absl::StatusOr<std::vector<std::string>> Sign(const Artifact& artifact, ObjectUse use,
                                                 const std::vector<std::string>& hashes,
                                                 const std::string& content_md5);
-  absl::Status Read(const Artifact& artifact, const FileBlock& block, std::string& data);
 
   // Returns the size of all held blocks, whether they have arrived or not.
   uint64_t HeldBytes() const;

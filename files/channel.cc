@@ -9,6 +9,7 @@
 #include "core/clock.h"
 #include "files/artifact.h"
 #include "platform/pause.h"
+#include "proto/version.h"
 
 namespace gg {
 namespace {
@@ -72,6 +73,7 @@ absl::Status FileChannel::Attempt(StartCall start, grpc::Status& ended) {
   const absl::Time began = RealClock().Now();
   grpc::CompletionQueue queue;
   grpc::ClientContext context;
+  NameProtocol(context);
   context.set_deadline(absl::ToChronoTime(absl::Now() + std::min(kChunkTimeout, options_.timeout)));
   start(context, queue, ended);
   absl::Status stopped = options_.may_continue();
@@ -92,8 +94,6 @@ absl::Status FileChannel::Repeat(StartCall start) {
     grpc::Status ended;
     GG_RETURN_IF_ERROR(Attempt(start, ended));
     absl::Status status(static_cast<absl::StatusCode>(ended.error_code()), ended.error_message());
-    if (absl::IsUnimplemented(status))
-      return absl::FailedPreconditionError("the coordinator is too old to keep files: upgrade it");
     if (absl::IsAborted(status)) {
       GG_RETURN_IF_ERROR(outage.OnFailure(status, options_));
     } else if (!absl::IsUnavailable(status) && !absl::IsDeadlineExceeded(status) &&

@@ -37,7 +37,6 @@ struct FileClientOptions {
   std::function<void(uint64_t done, uint64_t bytes)> progress = [](uint64_t, uint64_t) {};
   // Says that the bucket has failed for some seconds, and that the transfer keeps trying.
   std::function<void(const absl::Status&)> warn = [](const absl::Status&) {};
-  std::string scratch = {};  // Files are packed here for a coordinator of release 0.4; "" = TMPDIR.
 };
 
 // Measures for how long a bucket has only failed. It is thread-safe.
@@ -82,7 +81,6 @@ class FileChannel {
   const FileClientOptions& options() const { return options_; }
   // Returns the size of a chunk that would take about half a second.
   uint64_t chunk_bytes() const { return chunk_bytes_; }
-  absl::Duration call_time() const { return call_time_; }  // Of the last call.
   // Ends early with an error of may_continue.
   absl::Status Pause(absl::Duration time) const;
 

@@ -2,12 +2,9 @@
 #include "files/client.h"
 
 #include <algorithm>
-#include <filesystem>
 #include <set>
 
 #include "files/block_transfer.h"
-#include "files/packing.h"
-#include "platform/host.h"
 
 namespace gg {
 namespace {
@@ -24,7 +21,6 @@ v1::ListArtifactsRequest FileClient::ListRequest(const std::string& job_id) cons
   v1::ListArtifactsRequest request;
   *request.mutable_access() = options().access;
   request.set_job_id(job_id);
-  request.set_takes_lists(true);
   return request;
 }
 
@@ -57,22 +53,17 @@ absl::StatusOr<bool> FileClient::HasForgotten(const std::string& job_id) {
   return absl::IsNotFound(status);
 }
 
-absl::StatusOr<v1::PutChunkResponse> FileClient::SendOwnFiles(const Artifact& artifact,
-                                                              ReadChunk read) {
+absl::StatusOr<v1::PutChunkResponse> FileClient::SendList(const Artifact& artifact,
+                                                          absl::string_view list) {
   v1::PutChunkRequest request;
   *request.mutable_access() = options().access;
   *request.mutable_artifact() = artifact;
   for (;;) {
     GG_ASSIGN_OR_RETURN(auto response, channel_.Call(&Stub::AsyncPutChunk, request));
     if (response.complete() || !response.missing().empty()) return response;
-    if (!IsListed(artifact)) {
-      options().progress(response.offset(), BytesOf(artifact));
-      if (options().yields())
-        GG_RETURN_IF_ERROR(
-            channel_.Pause(kYieldFactor * std::min(channel_.call_time(), absl::Seconds(1))));
-    }
     request.set_offset(response.offset());
-    GG_ASSIGN_OR_RETURN(*request.mutable_data(), read(response.offset(), channel_.chunk_bytes()));
+    request.set_data(
+        std::string(absl::ClippedSubstr(list, response.offset(), channel_.chunk_bytes())));
   }
 }
 
@@ -84,9 +75,7 @@ absl::Status FileClient::Upload(Artifact artifact, const ArtifactReader& files) 
 
 absl::Status FileClient::Upload(Artifact artifact, const std::string& name,
                                 const LocalFiles& files) {
-  const std::string list = ParsePartName(artifact.name()).has_value()
-                               ? SerializeSaveList(files.list())
-                               : files.list().SerializeAsString();
+  const std::string list = files.list().SerializeAsString();
   if (list.size() > kMaxListBytes) {
     return absl::InvalidArgumentError(absl::StrCat("the list of its ", files.list().entries_size(),
                                                    " files exceeds ", InMiB(kMaxListBytes),
@@ -100,11 +89,7 @@ absl::Status FileClient::Upload(Artifact artifact, const std::string& name,
   GG_RETURN_IF_ERROR(CheckArtifact(artifact));
 
   for (int round = 0; round < kMaxUploadRounds; ++round) {
-    const auto offered = SendOwnFiles(artifact, [&](uint64_t offset, uint64_t bytes) {
-      return std::string(absl::ClippedSubstr(list, offset, bytes));
-    });
-    // To a coordinator of release 0.4, a listed artifact is one without files.
-    if (absl::IsInvalidArgument(offered.status())) return UploadPacked(artifact, files);
+    const auto offered = SendList(artifact, list);
     if (!offered.ok() || offered->complete()) return offered.status();
     if (round > 1) GG_RETURN_IF_ERROR(channel_.Pause(absl::Seconds(round)));
     const std::set<std::string> missing(offered->missing().begin(), offered->missing().end());
@@ -119,24 +104,6 @@ absl::Status FileClient::Upload(Artifact artifact, const std::string& name,
   return absl::DataLossError(
       "the coordinator does not find the blocks that were sent: check that its bucket lists new "
       "objects at once");
-}
-
-absl::Status FileClient::UploadPacked(const Artifact& listed, const LocalFiles& files) {
-  namespace fs = std::filesystem;
-  std::error_code ignored;
-  const fs::path parent =
-      options().scratch.empty() ? fs::temp_directory_path(ignored) : fs::path(options().scratch);
-  const fs::path directory = parent / absl::StrCat(".packed-", UniqueBits());
-  const auto read = [&](const FileBlock& block, std::string& data) {
-    GG_RETURN_IF_ERROR(options().may_continue());
-    return files.ReadBlock(block, data);
-  };
-  const absl::StatusOr<Artifact> packed = PackListed(listed, files.list(), read, directory);
-  const absl::StatusOr<ArtifactReader> reader =
-      packed.ok() ? OpenOwnFiles(*packed, directory) : packed.status();
-  fs::remove_all(directory, ignored);
-  GG_RETURN_IF_ERROR(reader.status());
-  return SendOwnFiles(*packed, std::bind_front(&ArtifactReader::Read, &*reader)).status();
 }
 
 absl::Status FileClient::ReceiveOwnFiles(const Artifact& artifact, const std::string& directory) {

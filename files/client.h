@@ -41,14 +41,10 @@ class FileClient {
   absl::Status ReceiveOwnFiles(const Artifact& artifact, const std::string& directory);
 
  private:
-  using ReadChunk =
-      absl::FunctionRef<absl::StatusOr<std::string>(uint64_t offset, uint64_t max_bytes)>;
-
   gossipgrad::v1::ListArtifactsRequest ListRequest(const std::string& job_id) const;
   // Returns when the artifact is complete, or lacks only blocks.
-  absl::StatusOr<gossipgrad::v1::PutChunkResponse> SendOwnFiles(const Artifact& artifact,
-                                                                ReadChunk read);
-  absl::Status UploadPacked(const Artifact& listed, const LocalFiles& files);
+  absl::StatusOr<gossipgrad::v1::PutChunkResponse> SendList(const Artifact& artifact,
+                                                            absl::string_view list);
 
   FileChannel channel_;
 };

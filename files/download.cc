@@ -7,7 +7,6 @@
 
 #include "files/archive.h"
 #include "files/block_transfer.h"
-#include "files/packing.h"
 #include "platform/file.h"
 #include "platform/file_lock.h"
 
@@ -15,6 +14,15 @@ namespace gg {
 namespace {
 
 namespace fs = std::filesystem;
+
+// A packed part of a checkpoint has this archive and one called "written".
+constexpr char kKeptFiles[] = "kept";
+
+// Returns whether the artifact is a tree of files. In packed form, it then consists of archives.
+bool IsTree(const Artifact& artifact) {
+  return artifact.is_directory() || artifact.name().starts_with(kShardPrefix) ||
+         ParsePartName(artifact.name()).has_value();
+}
 
 std::string IdOfParts(const std::vector<Artifact>& parts) {
   Sha256 hash;
@@ -77,7 +85,7 @@ class TreeDownload {
     GG_ASSIGN_OR_RETURN(FileList list, ParseFileList(bytes));
     const auto is_allowed = [&](const FileList::Entry& entry) {
       const bool has_links = !IsOutput(part) || part.name() == kFilesArtifact;
-      return PacksIntoArchives(part) ? entry.link().empty() || has_links : IsRegularFile(entry);
+      return IsTree(part) ? entry.link().empty() || has_links : IsRegularFile(entry);
     };
     if (!std::ranges::all_of(list.entries(), is_allowed))
       return absl::DataLossError(part.name() + " has a link or a directory in place of a file");
@@ -88,7 +96,7 @@ class TreeDownload {
   absl::StatusOr<FileList> Unpack(const Artifact& part, const fs::path& directory) {
     FileList list;
     for (const Artifact::File& file : part.files()) {
-      const bool is_archive = PacksIntoArchives(part);
+      const bool is_archive = IsTree(part);
       const fs::path root = is_archive ? directory / file.sha256() / file.name() : directory;
       if (is_archive) {
         GG_RETURN_IF_ERROR(platform::MakeFolder(root));

@@ -80,13 +80,6 @@ uint64_t BytesOf(const FileList& list) {
   return bytes;
 }
 
-std::string SerializeSaveList(const FileList& list) {
-  FileList split;
-  for (const FileList::Entry& entry : list.entries())
-    *(IsSavedOutput(entry.path()) ? split.add_output() : split.add_entries()) = entry;
-  return split.SerializeAsString();
-}
-
 absl::StatusOr<FileList> ParseFileList(const std::string& bytes) {
   FileList list;
   const bool is_parsed = list.ParseFromString(bytes);

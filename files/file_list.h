@@ -56,8 +56,6 @@ inline bool IsSavedOutput(absl::string_view path) {
   return path.substr(0, kSavedOutput.size()) == kSavedOutput;
 }
 
-// Returns the bytes of a save's list, in which earlier releases do not see the output.
-std::string SerializeSaveList(const FileList& list);
 // Accepts only lists whose paths stay inside a directory, and whose hashes fit their sizes.
 absl::StatusOr<FileList> ParseFileList(const std::string& bytes);
 

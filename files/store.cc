@@ -13,7 +13,6 @@
 #include "core/clock.h"
 #include "core/status.h"
 #include "files/bucket_records.h"
-#include "files/packing.h"
 #include "files/retention.h"
 #include "files/tree.h"
 #include "platform/file.h"
@@ -71,6 +70,8 @@ FileStore::FileStore(FileStoreOptions options, std::string secret)
 absl::StatusOr<std::unique_ptr<FileStore>> FileStore::Open(FileStoreOptions options) {
   if (mkdir(options.directory.c_str(), 0700) != 0 && errno != EEXIST)
     return FileError("create", options.directory);
+  std::error_code ignored;
+  fs::remove_all(options.directory + "/packed", ignored);  // A cache of releases 0.5 and 0.6.
   const std::string path = options.directory + "/secret";
   absl::StatusOr<std::string> secret = platform::ReadFile(path, kMacBytes);
   if (!secret.ok() || secret->size() != kMacBytes) {
@@ -131,7 +132,7 @@ uint64_t FileStore::FreeDiskBytes() const {
 }
 
 FileStore::Usage FileStore::Measure() const {
-  const uint64_t stored = BytesLeft(BytesBelow(layout_.root), BytesBelow(packed_.directory()));
+  const uint64_t stored = BytesBelow(layout_.root);
   return {stored, std::min(BytesLeft(options_.max_bytes, stored), FreeDiskBytes())};
 }
 
@@ -194,7 +195,7 @@ absl::Status FileStore::CheckRoom(const Artifact& artifact, uint64_t bytes,
     promised += BytesLeft(upload->bytes, BytesBelow(upload->staging.own_files()));
   uint64_t needed = held + promised;
   for (const fs::path& child : ChildrenOf(layout_.root)) {
-    if (child != layout_.blocks() && child != packed_.directory()) needed += BytesBelow(child);
+    if (child != layout_.blocks()) needed += BytesBelow(child);
   }
   const std::string no_room = "has no room for " + InMiB(bytes);
   if (BytesLeft(needed, displaced_bytes) > options_.max_bytes) {
@@ -225,7 +226,6 @@ absl::Status FileStore::MakeRoom(const Artifact& artifact, uint64_t bytes) {
   if (CheckRoom(artifact, bytes, 0).ok()) return absl::OkStatus();
   layout_.StagingOf(artifact).Touch();
   DropUploads(kTransferIdle);
-  packed_.Drop(kTransferIdle);
   const auto has_room = [&]() ABSL_NO_THREAD_SAFETY_ANALYSIS {
     return CheckRoom(artifact, bytes, 0).ok();
   };
@@ -265,7 +265,6 @@ void FileStore::Discard(const ArtifactDirectory& directory) {
   offers_.erase(directory.path.filename());
   directory.Remove();
   if (!artifact.has_value() || !IsListed(*artifact) || layout_.Of(*artifact).Has(*artifact)) return;
-  packed_.Of(*artifact).Remove();
   if (bucket_blocks_ != nullptr) bucket_blocks_->Release(*artifact);
   disk_blocks_.Release(*artifact);
   disk_blocks_.DeleteReleased(SIZE_MAX).IgnoreError();
@@ -435,11 +434,13 @@ absl::StatusOr<std::string> FileStore::Get(const Artifact& artifact, uint64_t of
     if (const auto open = downloads_.extract(digest)) {
       reader = open.mapped().reader;
     } else {
-      ArtifactDirectory place = layout_.Of(artifact);
-      if (!place.Has(artifact)) place = packed_.Of(place.ReadArtifact().value_or(Artifact()));
+      const ArtifactDirectory place = layout_.Of(artifact);
       if (!place.Has(artifact))
         return absl::NotFoundError(artifact.name() + " is no longer at the coordinator");
-      GG_ASSIGN_OR_RETURN(ArtifactReader opened, OpenOwnFiles(artifact, place.own_files()));
+      std::vector<std::string> paths;
+      for (const Artifact::File& file : OwnFilesOf(artifact))
+        paths.push_back(place.own_files() / file.name());
+      GG_ASSIGN_OR_RETURN(ArtifactReader opened, ArtifactReader::Open(paths));
       reader = std::make_shared<const ArtifactReader>(std::move(opened));
     }
     if (IsListed(artifact)) {
@@ -489,14 +490,6 @@ absl::Status FileStore::MoveBlock(const v1::MoveBlockRequest& request,
   return WithoutRetry(is_complete.status());
 }
 
-absl::StatusOr<Artifact> FileStore::Packed(const Artifact& artifact) {
-  if (!IsListed(artifact)) return artifact;
-  if (!layout_.Of(artifact).Has(artifact))
-    return absl::UnavailableError(artifact.name() + " has just been replaced");
-  GG_ASSIGN_OR_RETURN(BlockStore* const blocks, BlocksHolding(artifact));
-  return packed_.FindOrPack(artifact, *blocks, FreeDiskBytes());
-}
-
 absl::Status FileStore::Collect(const std::set<std::string>& used) {
   {
     MutexLock lock(&mu_);
@@ -505,7 +498,6 @@ absl::Status FileStore::Collect(const std::set<std::string>& used) {
     });
     DropUploads(options_.keep_unused);
     DropPins(kTransferIdle);
-    packed_.Drop(options_.keep_unused);
     for (const ArtifactDirectory& archive : DirectoriesIn(layout_.OfJob(""))) {
       if (!used.contains(archive.path.filename()) && archive.Idle() >= options_.keep_unused)
         Discard(archive);

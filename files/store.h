@@ -25,7 +25,6 @@
 #include "files/artifact.h"
 #include "files/block_store.h"
 #include "files/job_logs.h"
-#include "files/packed_copies.h"
 #include "files/storage/disk_storage.h"
 #include "files/store_layout.h"
 
@@ -80,8 +79,6 @@ class FileStore {
   // Serves such a URL of the disk.
   absl::Status MoveBlock(const gossipgrad::v1::MoveBlockRequest& request,
                          gossipgrad::v1::MoveBlockResponse& response);
-  // Returns a stored artifact in the form that release 0.4 can Get.
-  absl::StatusOr<Artifact> Packed(const Artifact& artifact);
 
   // Unlike layout().List, it never misses an artifact that is being replaced.
   std::vector<Artifact> List(const std::string& job_id);
@@ -158,7 +155,6 @@ class FileStore {
   const StoreLayout layout_;
   const std::string secret_;
   JobLogs logs_{layout_.jobs()};
-  PackedCopies packed_{layout_};
   DiskStorage disk_{layout_.blocks(), secret_};
   BlockStore disk_blocks_{disk_, "", /*has_records=*/false};
   std::unique_ptr<BlockStore> bucket_blocks_;

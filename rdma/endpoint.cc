@@ -51,8 +51,7 @@ std::string Endpoint::ToString() const {
                       link == Link::kEthernet ? GidText(gid) : absl::StrCat("LID ", lid));
 }
 
-std::string EncodeEndpoint(Endpoint endpoint, int max_version) {
-  if (VersionOf(endpoint) > max_version) endpoint.gid = {};
+std::string EncodeEndpoint(const Endpoint& endpoint) {
   const int version = VersionOf(endpoint);
   const int grh = version == 2 && endpoint.needs_grh ? kNeedsGrhBit : 0;
   std::string out(kEndpointBytes, '\0');
@@ -108,7 +107,7 @@ absl::Status CheckReachable(const Endpoint& local, const Endpoint& remote) {
   }
   if (local.needs_grh && IsZero(remote.gid)) {
     return absl::FailedPreconditionError(
-        "one end needs a global route header, and the other sent no GID: upgrade it");
+        "one end needs a global route header, and the other has no GID");
   }
   return absl::OkStatus();
 }

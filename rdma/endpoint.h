@@ -33,10 +33,9 @@ constexpr size_t kEndpointBytes = 29;
 // Version 1: a byte with the version, then the fields above in their order, little-endian, 4 4 1 2 16 bytes, and the MTU as its
 // power of two in one byte.
 // Version 2 has the same layout. It is used only for InfiniBand with a GID, which version 1 forbids,
-// and the top bit of its link byte is `needs_grh`. For a peer whose `max_version` is 1, both are
-// omitted.
+// and the top bit of its link byte is `needs_grh`.
 constexpr int kEndpointVersion = 2;
-std::string EncodeEndpoint(Endpoint endpoint, int max_version = kEndpointVersion);
+std::string EncodeEndpoint(const Endpoint& endpoint);
 // Of bytes that anybody may have sent. kInvalidArgument: another version, length, or a value that no device has.
 absl::StatusOr<Endpoint> DecodeEndpoint(absl::Span<const uint8_t> bytes);
 

@@ -98,7 +98,7 @@ sum by (train_job) (
       kMaxRelayedSeriesPerWorker, R"( series of each.
 - It takes whole jobs, the oldest first, and then idle workers. A job that does not fit has no relayed series: raise the
   limit and the coordinator's memory, or scrape its workers.
-- Workers of release 0.3 or older send nothing. The panel "Workers without metrics" counts the workers that are missing.
+- The panel "Workers without metrics" counts the workers that are missing.
 - A worker's relayed series end when it disconnects, or 15 seconds after its last report.
 - A worker can report only known metrics, under its own name and for its own jobs.
 

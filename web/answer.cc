@@ -253,8 +253,7 @@ absl::StatusOr<Json> LogDocument(ClusterView& view, const std::string& name) {
   constexpr size_t kLinesOfWorker = 200;
   const auto log = ReadStoredLog(
       [&](const v1::GetLogRequest& request) { return view.Log(request); }, name, kReadLines);
-  if (absl::IsFailedPrecondition(log.status()) || absl::IsUnimplemented(log.status()))
-    return ListToJson("LogLineList", {});
+  if (absl::IsFailedPrecondition(log.status())) return ListToJson("LogLineList", {});
   GG_RETURN_IF_ERROR(log.status());
   std::multimap<absl::Time, Json> by_time;
   for (const auto& [worker, lines] : *log) {

@@ -8,7 +8,7 @@
 #include "bench/fail.h"
 #include "core/clock.h"
 #include "core/rng.h"
-#include "proto/codec/version.h"
+#include "proto/version.h"
 #include "security/view_ticket.h"
 #include "worker/control/control_channel.h"
 
@@ -73,8 +73,6 @@ v1::WorkerMessage SimulatedWorker::Registration(int index) const {
   hello.set_cpu_threads(8);
   hello.set_rdma("none: no RDMA device");
   hello.set_awaits_ready(true);
-  hello.set_takes_tuning(true);
-  hello.set_takes_packed_views(true);
   if (crowd_->tls != nullptr) hello.set_public_key(key_.public_key());
   return message;
 }
@@ -129,7 +127,6 @@ void SimulatedWorker::Obey(const v1::CoordinatorMessage& order) {
     prepared.set_steps_per_epoch(kStepsPerEpoch);
     prepared.set_total_steps(kStepsPerEpoch);
     prepared.set_transport("grpc");
-    prepared.set_shuffles_first_shards(true);
     Say(std::move(answer));
   } else if (order.has_begin()) {
     next_step_ = RealClock().Now() + kStepTime;
@@ -138,6 +135,11 @@ void SimulatedWorker::Obey(const v1::CoordinatorMessage& order) {
     Say(std::move(answer));
   } else if (order.has_new_view()) {
     Enter(order.new_view().view(), order.new_view().rank());
+  } else if (order.has_probe()) {
+    *answer.mutable_probed()->mutable_peers() = order.probe().peers();
+    for (int i = 0; i < order.probe().peers_size(); ++i)
+      answer.mutable_probed()->add_reaches()->set_outcome(v1::REACH_OUTCOME_CONNECTED);
+    Say(std::move(answer));
   } else if (order.has_stop()) {
     expelled_ = absl::StrCat(id_, ": told to stop: ", order.stop().reason());
   }

@@ -15,7 +15,7 @@ link = socket.socket(fileno=int(os.environ["GOSSIPGRAD_FD"]))
 if not Path("saves").exists():
     shutil.copytree(directory / "source", "saves", copy_function=os.link)
     # As a Trainer does, it says that the save is whole.
-    text = json.dumps({"op": "saved", "step": 1}).encode()
+    text = json.dumps({"op": "saved", "version": 4, "step": 1}).encode()
     link.sendall(struct.pack("<IQ", len(text), 0) + text)
 (directory / "started").touch()
 time.sleep(10**6)

@@ -114,20 +114,6 @@ void ReplaceFastest(const std::vector<std::pair<double, std::string>>& others,
   fastest->set_worker_id(slowest->second);
 }
 
-// For a history that an earlier release has written.
-void DeriveSlowness(const v1::JobHistory& history, v1::WorkerTrack* track) {
-  track->clear_slowness();
-  for (int point = 0; point < track->step_seconds_size(); ++point) {
-    std::vector<double> others;
-    for (const v1::WorkerTrack& other : history.workers()) {
-      if (&other != track && point < other.step_seconds_size() && other.step_seconds(point) > 0)
-        others.push_back(other.step_seconds(point));
-    }
-    const double own = track->step_seconds(point), median = UpperMedian(std::move(others));
-    track->add_slowness(own < 0 || median == 0 ? kAbsentValue : static_cast<float>(own / median));
-  }
-}
-
 }  // namespace
 
 HistoryKeeper::HistoryKeeper(const std::string& job_id) {
@@ -144,7 +130,6 @@ absl::StatusOr<HistoryKeeper> HistoryKeeper::Read(absl::string_view stored) {
   const int points = from.history().points_size();
   bool sound = parsed && from.version() > 0 && from.span_ms() > 0 && from.samples_size() == points;
   for (v1::WorkerTrack& track : *from.mutable_history()->mutable_workers()) {
-    if (track.slowness_size() != points) DeriveSlowness(from.history(), &track);
     ForEachSeries(&track, [&](const Series* series) { sound = sound && series->size() == points; });
   }
   if (!sound) {

@@ -223,7 +223,9 @@ absl::StatusOr<UploadingJob> FileServiceImpl::Authorize(const grpc::ServerContex
   return absl::PermissionDeniedError("this needs a worker of that job, before the job has ended");
 }
 
-grpc::Status FileServiceImpl::Serve(absl::FunctionRef<absl::Status()> work) {
+grpc::Status FileServiceImpl::Serve(grpc::ServerContext& context,
+                                    absl::FunctionRef<absl::Status()> work) {
+  if (const absl::Status caller = CheckCaller(context); !caller.ok()) return ToGrpc(caller);
   if (store_ == nullptr) return ToGrpc(absl::FailedPreconditionError(kKeepsNoFiles));
   const absl::Status status =
       ++calls_ > kMaxFileCalls ? absl::UnavailableError("too many transfers") : work();
@@ -235,7 +237,7 @@ grpc::Status FileServiceImpl::PutChunk(grpc::ServerContext* context,
                                        const v1::PutChunkRequest* request,
                                        v1::PutChunkResponse* response) {
   const Artifact& artifact = request->artifact();
-  return Serve([&]() -> absl::Status {
+  return Serve(*context, [&]() -> absl::Status {
     GG_ASSIGN_OR_RETURN(const UploadingJob job,
                         Authorize(*context, request->access(), artifact, Use::kWrite));
     GG_ASSIGN_OR_RETURN(*response, store_->Put(artifact, request->offset(), request->data(), job));
@@ -247,7 +249,7 @@ grpc::Status FileServiceImpl::PutChunk(grpc::ServerContext* context,
 grpc::Status FileServiceImpl::GetChunk(grpc::ServerContext* context,
                                        const v1::GetChunkRequest* request,
                                        v1::GetChunkResponse* response) {
-  return Serve([&]() -> absl::Status {
+  return Serve(*context, [&]() -> absl::Status {
     GG_RETURN_IF_ERROR(
         Authorize(*context, request->access(), request->artifact(), Use::kRead).status());
     GG_ASSIGN_OR_RETURN(*response->mutable_data(),
@@ -260,7 +262,7 @@ grpc::Status FileServiceImpl::LocateBlocks(grpc::ServerContext* context,
                                            const v1::LocateBlocksRequest* request,
                                            v1::LocateBlocksResponse* response) {
   const Use use = request->writes() ? Use::kWrite : Use::kRead;
-  return Serve([&]() -> absl::Status {
+  return Serve(*context, [&]() -> absl::Status {
     GG_RETURN_IF_ERROR(Authorize(*context, request->access(), request->artifact(), use).status());
     const std::vector<std::string> hashes(request->hashes().begin(), request->hashes().end());
     if (request->is_corrupt()) return store_->Verify(request->artifact(), hashes);
@@ -286,7 +288,7 @@ grpc::Status FileServiceImpl::MoveBlock(grpc::ServerContext* context,
                                         const v1::MoveBlockRequest* request,
                                         v1::MoveBlockResponse* response) {
   response->set_max_bytes(ChunkBytesFor(context->peer()));
-  return Serve([&] { return store_->MoveBlock(*request, *response); });
+  return Serve(*context, [&] { return store_->MoveBlock(*request, *response); });
 }
 
 grpc::Status FileServiceImpl::ListArtifacts(grpc::ServerContext* context,
@@ -294,11 +296,11 @@ grpc::Status FileServiceImpl::ListArtifacts(grpc::ServerContext* context,
                                             v1::ListArtifactsResponse* response) {
   Artifact wanted;
   wanted.set_job_id(request->job_id());
-  return Serve([&]() -> absl::Status {
+  return Serve(*context, [&]() -> absl::Status {
     GG_RETURN_IF_ERROR(Authorize(*context, request->access(), wanted, Use::kRead).status());
     GG_ASSIGN_OR_RETURN(const JobFileFacts job, FileFactsOf(*loop_, request->job_id()));
     std::vector<Artifact> stored = store_->List(request->job_id());
-    // Workers of every release restore the newest save that they see.
+    // Workers restore the newest save that they see.
     if (const std::string& reader = request->access().job_id(); !reader.empty()) {
       GG_ASSIGN_OR_RETURN(const JobFileFacts own, FileFactsOf(*loop_, reader));
       std::erase_if(stored, [&](const Artifact& each) {
@@ -308,20 +310,15 @@ grpc::Status FileServiceImpl::ListArtifacts(grpc::ServerContext* context,
     for (Artifact& archive : store_->layout().List("")) {
       if (archive.name() == job.archive) stored.push_back(std::move(archive));
     }
-    for (const Artifact& artifact : stored) {
-      // An old ggctl would take an incomplete model for a whole one.
-      if (!request->takes_lists() && !MissingShards(artifact, stored).empty()) continue;
-      GG_ASSIGN_OR_RETURN(*response->add_artifacts(),
-                          request->takes_lists() ? artifact : store_->Packed(artifact));
-    }
+    response->mutable_artifacts()->Assign(stored.begin(), stored.end());
     return absl::OkStatus();
   });
 }
 
-grpc::Status FileServiceImpl::NotePull(grpc::ServerContext* /*context*/,
+grpc::Status FileServiceImpl::NotePull(grpc::ServerContext* context,
                                        const v1::NotePullRequest* request,
                                        v1::NotePullResponse* /*response*/) {
-  return Serve([&] { return store_->NotePull(request->model()); });
+  return Serve(*context, [&] { return store_->NotePull(request->model()); });
 }
 
 grpc::Status FileServiceImpl::AnnounceModel(grpc::ServerContext* context,
@@ -329,7 +326,7 @@ grpc::Status FileServiceImpl::AnnounceModel(grpc::ServerContext* context,
                                             v1::AnnounceModelResponse* /*response*/) {
   Artifact model;
   model.set_job_id(request->access().job_id());
-  return Serve([&]() -> absl::Status {
+  return Serve(*context, [&]() -> absl::Status {
     GG_RETURN_IF_ERROR(Authorize(*context, request->access(), model, Use::kWrite).status());
     if (const uint64_t room = store_->RoomForModel(); room < request->bytes()) {
       loop_->Post(input::ModelTooLarge{
@@ -343,10 +340,10 @@ grpc::Status FileServiceImpl::AnnounceModel(grpc::ServerContext* context,
   });
 }
 
-grpc::Status FileServiceImpl::ProbeBucket(grpc::ServerContext* /*context*/,
+grpc::Status FileServiceImpl::ProbeBucket(grpc::ServerContext* context,
                                           const v1::ProbeBucketRequest* /*request*/,
                                           v1::ProbeBucketResponse* response) {
-  return Serve([&] {
+  return Serve(*context, [&] {
     if (const BlockStore* const bucket = store_->bucket_blocks()) {
       response->set_bucket(bucket->storage().name());
       response->set_problem(ValidUtf8(bucket->Probe().message()));
@@ -355,9 +352,9 @@ grpc::Status FileServiceImpl::ProbeBucket(grpc::ServerContext* /*context*/,
   });
 }
 
-grpc::Status FileServiceImpl::GetLog(grpc::ServerContext* /*context*/,
-                                     const v1::GetLogRequest* request,
+grpc::Status FileServiceImpl::GetLog(grpc::ServerContext* context, const v1::GetLogRequest* request,
                                      v1::GetLogResponse* response) {
+  if (const absl::Status caller = CheckCaller(*context); !caller.ok()) return ToGrpc(caller);
   if (store_ == nullptr) return ToGrpc(absl::FailedPreconditionError(kKeepsNoFiles));
   const absl::StatusOr<std::string> id = AskAndWait<std::string>(
       *loop_, [name = request->job()](const ClusterState& state) -> absl::StatusOr<std::string> {
@@ -372,9 +369,10 @@ grpc::Status FileServiceImpl::GetLog(grpc::ServerContext* /*context*/,
   return grpc::Status::OK;
 }
 
-grpc::Status FileServiceImpl::SnapshotFiles(grpc::ServerContext* /*context*/,
+grpc::Status FileServiceImpl::SnapshotFiles(grpc::ServerContext* context,
                                             const v1::SnapshotFilesRequest* /*request*/,
                                             grpc::ServerWriter<v1::GetChunkResponse>* writer) {
+  if (const absl::Status caller = CheckCaller(*context); !caller.ok()) return ToGrpc(caller);
   const BackupPlaces places{loop_->options().store_path, ca_directory_};
   if (places.store.empty() || (store_ == nullptr && places.ca.empty())) return grpc::Status::OK;
   if (is_backing_up_.exchange(true))

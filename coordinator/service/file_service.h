@@ -72,7 +72,7 @@ class FileServiceImpl final : public gossipgrad::v1::FileService::Service {
   absl::StatusOr<UploadingJob> Authorize(const grpc::ServerContext& context,
                                          const gossipgrad::v1::FileAccess& access,
                                          const Artifact& artifact, Use use);
-  grpc::Status Serve(absl::FunctionRef<absl::Status()> work);
+  grpc::Status Serve(grpc::ServerContext& context, absl::FunctionRef<absl::Status()> work);
   // Shares the memory for chunks among the connections that move blocks.
   uint64_t ChunkBytesFor(const std::string& peer);
   void PublishUploads(const std::string& job_id);

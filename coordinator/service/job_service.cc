@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "absl/functional/function_ref.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
@@ -13,8 +14,8 @@
 #include "core/spec/keeping.h"
 #include "core/spec/validate.h"
 #include "proto/codec/job_spec_codec.h"
-#include "proto/codec/version.h"
 #include "proto/codec/view_codec.h"
+#include "proto/version.h"
 #include "security/grpc/tls.h"
 
 namespace gg {
@@ -31,6 +32,26 @@ void Finish(grpc::ServerUnaryReactor* reactor, const absl::Status& status) {
 
 void FinishNotServing(grpc::ServerUnaryReactor* reactor) {
   Finish(reactor, absl::UnavailableError("the coordinator is not serving, or overloaded"));
+}
+
+// Ends the call, and returns true, if its caller speaks another protocol.
+bool Refuse(grpc::CallbackServerContext* context, grpc::ServerUnaryReactor* reactor) {
+  const absl::Status status = CheckCaller(*context);
+  if (!status.ok()) Finish(reactor, status);
+  return !status.ok();
+}
+
+// Returns the stream that `open` makes, or one that only refuses a caller of another protocol.
+template <typename Response>
+grpc::ServerWriteReactor<Response>* OpenOrRefuse(
+    grpc::CallbackServerContext* context,
+    absl::FunctionRef<grpc::ServerWriteReactor<Response>*()> open) {
+  struct Refusal final : grpc::ServerWriteReactor<Response> {
+    explicit Refusal(const absl::Status& why) { this->Finish(ToGrpc(why)); }
+    void OnDone() override { delete this; }
+  };
+  const absl::Status status = CheckCaller(*context);
+  return status.ok() ? open() : new Refusal(status);
 }
 
 absl::Status CheckReason(const std::string& reason) {
@@ -87,10 +108,11 @@ grpc::ServerUnaryReactor* JobServiceImpl::SubmitJob(grpc::CallbackServerContext*
                                                     const v1::SubmitJobRequest* request,
                                                     v1::SubmitJobResponse* response) {
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+  if (Refuse(context, reactor)) return reactor;
   JobSpec spec = FromProto(request->spec());
   if (loop_->options().files == nullptr) DropUploadedDefaults(&spec);
   std::vector<FieldError> errors = Check(*request, spec);
-  if (NeedsFiles(spec) && loop_->options().files == nullptr)
+  if ((spec.checkpoint.upload || !spec.script.archive.empty()) && loop_->options().files == nullptr)
     errors.push_back({spec.checkpoint.upload ? "spec.checkpoint.upload" : "spec.script.archive",
                       kKeepsNoFiles, ""});
   if (!errors.empty()) {
@@ -131,6 +153,7 @@ grpc::ServerUnaryReactor* JobServiceImpl::GetJob(grpc::CallbackServerContext* co
                                                  const v1::GetJobRequest* request,
                                                  v1::GetJobResponse* response) {
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+  if (Refuse(context, reactor)) return reactor;
   const bool posted = loop_->Ask([reactor, request, response](const ClusterState& state) {
     const Job* job = FindJob(state, request->name());
     if (job != nullptr) *response = AnswerGetJob(state, *job, *request);
@@ -144,6 +167,7 @@ grpc::ServerUnaryReactor* JobServiceImpl::GetHistory(grpc::CallbackServerContext
                                                      const v1::GetHistoryRequest* request,
                                                      v1::GetHistoryResponse* response) {
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+  if (Refuse(context, reactor)) return reactor;
   const bool posted = loop_->AskHistory(
       request->name(), [reactor, response](absl::StatusOr<v1::JobHistory> history) {
         const absl::Status status = history.status();
@@ -158,6 +182,7 @@ grpc::ServerUnaryReactor* JobServiceImpl::ListJobs(grpc::CallbackServerContext* 
                                                    const v1::ListJobsRequest* request,
                                                    v1::ListJobsResponse* response) {
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+  if (Refuse(context, reactor)) return reactor;
   const bool posted = loop_->Ask([reactor, request, response](const ClusterState& state) {
     for (const auto& [number, job] : state.jobs) {
       *response->add_jobs() = request->brief() ? BriefJobToWire(state, job, History::kWithout)
@@ -173,6 +198,7 @@ grpc::ServerUnaryReactor* JobServiceImpl::CancelJob(grpc::CallbackServerContext*
                                                     const v1::CancelJobRequest* request,
                                                     v1::CancelJobResponse* response) {
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+  if (Refuse(context, reactor)) return reactor;
   if (const absl::Status reason = CheckReason(request->reason()); !reason.ok()) {
     Finish(reactor, reason);
     return reactor;
@@ -187,6 +213,7 @@ grpc::ServerUnaryReactor* JobServiceImpl::PauseJob(grpc::CallbackServerContext* 
                                                    const v1::PauseJobRequest* request,
                                                    v1::PauseJobResponse* response) {
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+  if (Refuse(context, reactor)) return reactor;
   if (const absl::Status reason = CheckReason(request->reason()); !reason.ok()) {
     Finish(reactor, reason);
     return reactor;
@@ -199,6 +226,7 @@ grpc::ServerUnaryReactor* JobServiceImpl::ResumeJob(grpc::CallbackServerContext*
                                                     const v1::ResumeJobRequest* request,
                                                     v1::ResumeJobResponse* response) {
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+  if (Refuse(context, reactor)) return reactor;
   Change(reactor, input::ResumeJob{request->name()}, response);
   return reactor;
 }
@@ -207,6 +235,7 @@ grpc::ServerUnaryReactor* JobServiceImpl::DeleteJob(grpc::CallbackServerContext*
                                                     const v1::DeleteJobRequest* request,
                                                     v1::DeleteJobResponse* response) {
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+  if (Refuse(context, reactor)) return reactor;
   // First what it was: a job that is over does not change.
   const bool posted = loop_->Ask([this, reactor, request, response](const ClusterState& state) {
     const Job* job = FindJob(state, request->name());
@@ -220,18 +249,20 @@ grpc::ServerUnaryReactor* JobServiceImpl::DeleteJob(grpc::CallbackServerContext*
 
 grpc::ServerWriteReactor<v1::ReadLogsResponse>* JobServiceImpl::ReadLogs(
     grpc::CallbackServerContext* context, const v1::ReadLogsRequest* request) {
-  return logs_->Open(*request, CallerName(*context->auth_context()));
+  return OpenOrRefuse<v1::ReadLogsResponse>(
+      context, [&] { return logs_->Open(*request, CallerName(*context->auth_context())); });
 }
 
 grpc::ServerWriteReactor<v1::SnapshotStoreResponse>* JobServiceImpl::SnapshotStore(
-    grpc::CallbackServerContext*, const v1::SnapshotStoreRequest*) {
-  return snapshots_.Open();
+    grpc::CallbackServerContext* context, const v1::SnapshotStoreRequest*) {
+  return OpenOrRefuse<v1::SnapshotStoreResponse>(context, [&] { return snapshots_.Open(); });
 }
 
 grpc::ServerUnaryReactor* JobServiceImpl::ScaleJob(grpc::CallbackServerContext* context,
                                                    const v1::ScaleJobRequest* request,
                                                    v1::ScaleJobResponse* response) {
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+  if (Refuse(context, reactor)) return reactor;
   input::ScaleJob scale{request->name(), std::nullopt, std::nullopt};
   if (request->has_min()) scale.min = request->min();
   if (request->has_max()) scale.max = request->max();
@@ -243,6 +274,7 @@ grpc::ServerUnaryReactor* JobServiceImpl::DrainWorker(grpc::CallbackServerContex
                                                       const v1::DrainWorkerRequest* request,
                                                       v1::DrainWorkerResponse* response) {
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+  if (Refuse(context, reactor)) return reactor;
   if (const absl::Status reason = CheckReason(request->reason()); !reason.ok()) {
     Finish(reactor, reason);
     return reactor;
@@ -262,13 +294,15 @@ grpc::ServerUnaryReactor* JobServiceImpl::DrainWorker(grpc::CallbackServerContex
 
 grpc::ServerWriteReactor<v1::WatchJobResponse>* JobServiceImpl::WatchJob(
     grpc::CallbackServerContext* context, const v1::WatchJobRequest* request) {
-  return OpenWatch(loop_, *request, CallerName(*context->auth_context()));
+  return OpenOrRefuse<v1::WatchJobResponse>(
+      context, [&] { return OpenWatch(loop_, *request, CallerName(*context->auth_context())); });
 }
 
 grpc::ServerUnaryReactor* JobServiceImpl::ListWorkers(grpc::CallbackServerContext* context,
                                                       const v1::ListWorkersRequest* request,
                                                       v1::ListWorkersResponse* response) {
   grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+  if (Refuse(context, reactor)) return reactor;
   const bool posted = loop_->Ask([reactor, request, response](const ClusterState& state) {
     *response = AnswerListWorkers(state, *request);
     Finish(reactor, absl::OkStatus());
@@ -295,7 +329,11 @@ grpc::ServerUnaryReactor* JobServiceImpl::GetServerInfo(grpc::CallbackServerCont
 grpc::ServerUnaryReactor* JobServiceImpl::ProbeWorkers(grpc::CallbackServerContext* context,
                                                        const v1::ProbeWorkersRequest* request,
                                                        v1::ProbeWorkersResponse* response) {
-  return probes_->Open(context, *request, response);
+  const absl::Status status = CheckCaller(*context);
+  if (status.ok()) return probes_->Open(context, *request, response);
+  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+  Finish(reactor, status);
+  return reactor;
 }
 
 }  // namespace gg

@@ -49,6 +49,7 @@ grpc::Status JoinServiceImpl::CreateToken(grpc::ServerContext* context,
                                           const gossipgrad::v1::CreateTokenRequest* request,
                                           gossipgrad::v1::CreateTokenResponse* response) {
   return ToGrpc([&]() -> absl::Status {
+    GG_RETURN_IF_ERROR(CheckCaller(*context));
     GG_RETURN_IF_ERROR(CheckAuthority());
     GG_ASSIGN_OR_RETURN(const Role role, ParseRole(request->role()));
     const absl::Duration valid = absl::Seconds(request->valid_seconds());
@@ -68,6 +69,7 @@ grpc::Status JoinServiceImpl::Join(grpc::ServerContext* context,
                                    const gossipgrad::v1::JoinRequest* request,
                                    gossipgrad::v1::JoinResponse* response) {
   return ToGrpc([&]() -> absl::Status {
+    GG_RETURN_IF_ERROR(CheckCaller(*context));
     GG_RETURN_IF_ERROR(CheckAuthority());
     GG_ASSIGN_OR_RETURN(const Certificate token, CallerOf(*context->auth_context()));
     const absl::Time now = RealClock().Now();
@@ -106,6 +108,7 @@ std::string JoinServiceImpl::IssuedTo(const std::string& name) const {
 grpc::Status JoinServiceImpl::Revoke(grpc::ServerContext* context,
                                      const gossipgrad::v1::RevokeRequest* request,
                                      gossipgrad::v1::RevokeResponse* response) {
+  if (const absl::Status caller = CheckCaller(*context); !caller.ok()) return ToGrpc(caller);
   using Answer = absl::StatusOr<gossipgrad::v1::RevokeResponse>;
   absl::StatusOr<std::string> subject = request->subject();
   if (absl::string_view name = request->subject(); absl::ConsumePrefix(&name, kTokenSubject))

@@ -10,6 +10,7 @@
 #include "core/status.h"
 #include "gossipgrad/v1/file_service.grpc.pb.h"
 #include "gossipgrad/v1/job_service.grpc.pb.h"
+#include "proto/version.h"
 
 namespace gg {
 namespace {
@@ -66,6 +67,7 @@ class LocalView final : public ClusterView {
 
   absl::StatusOr<v1::GetLogResponse> Log(const v1::GetLogRequest& request) override {
     grpc::ClientContext context;
+    NameProtocol(context);
     context.set_deadline(absl::ToChronoTime(absl::Now() + kPatience));
     v1::GetLogResponse response;
     const grpc::Status status = files_->GetLog(&context, request, &response);
@@ -79,6 +81,7 @@ class LocalView final : public ClusterView {
                                                                  const Request&, Response*),
                     const Request& request, Response* response) {
     grpc::ClientContext context;
+    NameProtocol(context);
     context.set_deadline(absl::ToChronoTime(absl::Now() + kPatience));
     const grpc::Status status = ((*stub_).*method)(&context, request, response);
     return absl::Status(static_cast<absl::StatusCode>(status.error_code()), status.error_message());

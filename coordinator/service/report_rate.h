@@ -18,7 +18,7 @@ inline constexpr size_t kMaxUnpacedWorkers = 500;
 // What Registered grants.
 struct Grant {
   absl::Duration lease;
-  absl::Duration heartbeat;  // stays as configured: a worker of an earlier release reads it once
+  absl::Duration heartbeat;        // stays as configured
   absl::Duration report_interval;  // zero = reports are not held
 };
 

@@ -116,8 +116,6 @@ gossipgrad::v1::CoordinatorMessage Sessions::MessageFor(Session& session,
     registered->set_heartbeat_seconds(absl::ToDoubleSeconds(grant_.heartbeat));
     registered->set_report_seconds(absl::ToDoubleSeconds(grant_.report_interval));
     registered->set_metrics_seconds(absl::ToDoubleSeconds(session.metrics_interval));
-    registered->set_supports_handover(true);
-    registered->set_binds_workers(true);
     for (const std::string& id : welcome->ended_jobs) registered->add_ended_jobs(id);
   } else if (std::holds_alternative<command::Ready>(order.body)) {
     message.mutable_ready();

@@ -5,6 +5,7 @@
 #ifndef GOSSIPGRAD_COORDINATOR_SERVICE_WIRE_H_
 #define GOSSIPGRAD_COORDINATOR_SERVICE_WIRE_H_
 
+#include <grpcpp/server_context.h>
 #include <grpcpp/support/status.h>
 
 #include <string>
@@ -54,6 +55,9 @@ absl::StatusOr<Input> FromWire(const gossipgrad::v1::WorkerMessage& message,
 
 // As many as fit into trailing metadata.
 gossipgrad::v1::FieldViolations ToWire(const std::vector<FieldError>& errors);
+// Names the coordinator's protocol in the answer, and refuses a caller of another (proto/version.h).
+// A handler calls it once, before it does anything else.
+absl::Status CheckCaller(grpc::ServerContextBase& context);
 grpc::Status ToGrpc(const absl::Status& status);
 
 }  // namespace gg

@@ -10,6 +10,7 @@
 #include "core/spec/limits.h"
 #include "proto/codec/job_spec_codec.h"
 #include "proto/codec/view_codec.h"
+#include "proto/version.h"
 
 namespace gg {
 namespace {
@@ -20,7 +21,7 @@ namespace v1 = gossipgrad::v1;
 // clang-format off
 #define GG_PREPARED_FIELDS(X)                                                         \
   X(schedule_fingerprint) X(data_fingerprint) X(model_fingerprint) X(parameter_count) \
-  X(steps_per_epoch) X(total_steps) X(transport) X(model_file_checksum) X(shuffles_first_shards) \
+  X(steps_per_epoch) X(total_steps) X(transport) X(model_file_checksum) \
   X(sends_16_bits) X(epochs) X(training) X(rounds) X(ranks) X(saves_on_notice) X(bits) \
   X(mixes_momentum) X(set_up_results)
 #define GG_PROGRESS_FIELDS(X)                                                        \
@@ -31,8 +32,7 @@ namespace v1 = gossipgrad::v1;
   X(step_uncontended_seconds) X(evaluation_ratio) X(signs_seconds) X(has_rare_rows)
 #define GG_REGISTER_FIELDS(X)                                                            \
   X(worker_id) X(incarnation) X(software_version) X(host) X(pid) X(address) X(transport) \
-  X(device) X(cpu_threads) X(rdma) X(runs_scripts) X(takes_tuning) X(takes_signs) \
-  X(takes_files) X(finds_address) X(takes_setup) X(exits_with_job)
+  X(device) X(cpu_threads) X(rdma) X(runs_scripts) X(finds_address) X(exits_with_job)
 // clang-format on
 
 constexpr size_t kMaxText = 1024;
@@ -76,7 +76,7 @@ ProgressReport Read(const v1::Progress& from) {
   return to;
 }
 
-// Returns nothing for 0, and for the values of a later release.
+// Returns nothing for a number that is not in the enum, which begins at 1.
 template <typename Enum>
 std::optional<Enum> KnownValue(uint32_t number, Enum last) {
   if (number == 0 || number > static_cast<uint32_t>(last)) return std::nullopt;
@@ -122,11 +122,9 @@ absl::StatusOr<Input> FromWire(const v1::WorkerMessage& message, const input::Sp
           AboutOf(failed),
           known ? static_cast<absl::StatusCode>(failed.code()) : absl::StatusCode::kUnknown,
           Clip(failed.message(), kMaxText),
-          failed.worker_fault(),
-          failed.script_fault(),
-          Clip(failed.traceback(), kMaxTracebackBytes),
-          KnownValue(failed.cause(), FailureCause::kSave),
-          KnownValue(failed.phase(), FailurePhase::kTraining)};
+          KnownValue(failed.cause(), FailureCause::kSave).value_or(FailureCause::kOther),
+          KnownValue(failed.phase(), FailurePhase::kTraining).value_or(FailurePhase::kStarting),
+          Clip(failed.traceback(), kMaxTracebackBytes)};
     }
     case v1::WorkerMessage::kIncident: {
       const v1::Incident& incident = message.incident();
@@ -193,7 +191,7 @@ absl::StatusOr<Input> FromWire(const v1::WorkerMessage& message, const input::Sp
     case v1::WorkerMessage::BODY_NOT_SET:
       break;
   }
-  // A message of a newer worker: it says at least that the worker is alive.
+  // Any message says that the worker is alive.
   return input::WorkerHeartbeat{from};
 }
 
@@ -205,7 +203,6 @@ v1::CoordinatorMessage ToWire(const command::Assign& body) {
   assign->set_rank(body.rank);
   assign->set_joins(body.joins);
   assign->set_newest_checkpoint(body.newest_checkpoint);
-  assign->set_keeps_saved_output(true);
   assign->set_set_up_results(body.set_up_results);
   assign->set_first_start(body.first_start);
   assign->set_restarts(static_cast<uint32_t>(body.restarts));
@@ -228,7 +225,6 @@ v1::CoordinatorMessage ToWire(const command::Begin& body) {
   v1::CoordinatorMessage message;
   message.mutable_begin()->set_job_id(body.job_id);
   message.mutable_begin()->set_view(body.view);
-  message.mutable_begin()->set_contiguous_shards(body.contiguous_shards);
   return message;
 }
 
@@ -285,6 +281,11 @@ v1::FieldViolations ToWire(const std::vector<FieldError>& errors) {
     }
   }
   return violations;
+}
+
+absl::Status CheckCaller(grpc::ServerContextBase& context) {
+  context.AddInitialMetadata(kProtocolKey, absl::StrCat(kProtocolVersion));
+  return CheckProtocols("this program", ProtocolIn(context.client_metadata()), kProtocolVersion);
 }
 
 grpc::Status ToGrpc(const absl::Status& status) {

@@ -38,7 +38,7 @@ WireView::WireView(const Job& job, const View& view, std::string secret, const W
 
 void WireView::Write(Rank rank, ViewRecipient* recipient, gossipgrad::v1::View* out) {
   out->set_number(number_);
-  if (large() && recipient->takes_packed_views) {
+  if (large()) {
     const bool has_base = base_ != 0 && recipient->checksum == base_;
     if (!has_base && whole_.empty()) whole_ = PackMembers({}, list_);
     out->set_packed(has_base ? change_ : whole_);

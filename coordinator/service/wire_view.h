@@ -2,7 +2,7 @@
 //
 // Views on their way to workers. What all recipients share is prepared once. A view of more than
 // kMaxPlainMembers is packed, as a change where the recipient has the one before, and has tickets in
-// place of pair keys if all members take them. Keys and tickets are neither in the state nor in the
+// place of pair keys if all members have TLS. Keys and tickets are neither in the state nor in the
 // store: a coordinator that restarts with the same private key makes the same.
 // Thread-safety: for the loop thread.
 #ifndef GOSSIPGRAD_COORDINATOR_SERVICE_WIRE_VIEW_H_
@@ -24,9 +24,8 @@ namespace gg {
 
 inline constexpr int kMaxPlainMembers = 64;
 
-// What the worker at the end of one stream can read, as its Register says.
+// What the worker at the end of one stream has, as its Register says.
 struct ViewRecipient {
-  bool takes_packed_views = false;
   uint64_t checksum = 0;  // of the members that it has once it has read all that was sent
   std::string public_key = "";
 };

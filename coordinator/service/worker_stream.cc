@@ -10,9 +10,10 @@
 #include "coordinator/service/metrics/worker_reports.h"
 #include "coordinator/service/wire.h"
 #include "coordinator/service/write_queue.h"
+#include "core/status.h"
 #include "files/store.h"
 #include "platform/host.h"
-#include "proto/codec/version.h"
+#include "proto/version.h"
 #include "security/grpc/tls.h"
 #include "security/mac.h"
 
@@ -131,12 +132,9 @@ class WorkerStream final
       return absl::InvalidArgumentError("the first message of a control stream must be Register");
     }
     const v1::Register& message = in_.register_();
-    if (message.protocol_version() != kProtocolVersion) {
-      return absl::FailedPreconditionError(absl::StrCat(
-          "worker ", message.worker_id(), " (", message.software_version(), ") speaks protocol ",
-          message.protocol_version(), ", this coordinator speaks ", kProtocolVersion,
-          ": bring both to the same version"));
-    }
+    GG_RETURN_IF_ERROR(CheckProtocols(
+        absl::StrCat("worker ", message.worker_id(), " (", message.software_version(), ")"),
+        message.protocol_version(), kProtocolVersion));
     if (message.worker_id().empty()) return absl::InvalidArgumentError("Register: no worker_id");
     {
       MutexLock lock(&mu_);
@@ -146,7 +144,7 @@ class WorkerStream final
     registered.info.nat_address = NatAddress(context_->peer(), message);
     registered.info.identity = CallerName(*context_->auth_context());
     registered.info.takes_tickets = message.public_key().size() == kPublicKeyBytes;
-    ViewRecipient recipient{message.takes_packed_views(), message.view_checksum(),
+    ViewRecipient recipient{message.view_checksum(),
                             registered.info.takes_tickets ? message.public_key() : ""};
     if (!loop_->Register(std::move(registered), std::move(recipient))) {
       return absl::UnavailableError("the coordinator is not serving, or overloaded");

@@ -38,7 +38,6 @@ struct Assign {
 struct Begin {
   std::string job_id;
   uint64_t view = 0;
-  bool contiguous_shards = false;  // a member cannot shuffle before sharding, so none may
 };
 struct NewView {
   std::string job_id;

@@ -78,7 +78,6 @@ struct JobAdvanced {  // -> RUNNING, -> COMPLETING
   std::string job_id;
   absl::Time time;
   JobState state = JobState::kRunning;
-  bool contiguous_shards = false;  // -> RUNNING: as in command::Begin
   // With RUNNING, of a script job: what its workers have prepared.
   int64_t script_epochs = 0;
   bool counts_steps = false;  // as in Job

@@ -140,11 +140,9 @@ struct WorkerFailed {
   About about;
   absl::StatusCode code = absl::StatusCode::kUnknown;
   std::string message;
-  bool worker_fault = false;                         // as in gossipgrad.v1.Failed
-  bool script_fault = false;                         // likewise
-  std::string traceback = {};                        // likewise
-  std::optional<FailureCause> cause = std::nullopt;  // Release 0.5 sends neither.
-  std::optional<FailurePhase> phase = std::nullopt;
+  FailureCause cause = FailureCause::kOther;
+  FailurePhase phase = FailurePhase::kStarting;
+  std::string traceback = {};  // as in gossipgrad.v1.Failed
 };
 struct WorkerProbed {
   struct Result {

@@ -6,9 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "core/spec/exchange/coded.h"
 #include "core/spec/exchange/defaults.h"
-#include "core/spec/exchange/plan.h"
 #include "core/spec/script_rules.h"
 
 namespace gg {
@@ -125,26 +123,12 @@ std::string CountWorkers(size_t count) {
   return absl::StrCat(count, count == 1 ? " worker" : " workers");
 }
 
-bool NeedsTuningWorkers(const JobSpec& spec) {
-  const ExchangeSpec& exchange = spec.exchange;
-  return exchange.fragments > 1 || exchange.outer_optimizer != "none" ||
-         (exchange.period > 1 && PlanOf(exchange).streams);
-}
-
-WorkerSpecs::WorkerSpecs(const Job& job, size_t workers) {
+std::shared_ptr<const JobSpec> SpecForWorkers(const Job& job, size_t workers) {
   JobSpec spec = job.spec;
   if (spec.runs_script()) spec.workers = job.first_workers.value_or(spec.workers);
   if (workers > kMaxSmallSize)
     spec.workers.start_timeout_seconds = absl::ToDoubleSeconds(StartTimeout(spec, workers));
-  std::erase(spec.exchange.tune_except, "algorithm");  // earlier releases refuse it; none reads it
-  current_ = std::make_shared<const JobSpec>(spec);
-  std::erase(spec.exchange.tune_except, "payload");
-  spec.exchange.adaptive_deadline = false;
-  earlier_ = std::make_shared<const JobSpec>(std::move(spec));
-}
-
-const std::shared_ptr<const JobSpec>& WorkerSpecs::For(const WorkerInfo& worker) const {
-  return worker.takes_tuning ? current_ : earlier_;
+  return std::make_shared<const JobSpec>(std::move(spec));
 }
 
 ExchangeTuning DefaultTuningOf(const Job& job) {
@@ -154,23 +138,10 @@ ExchangeTuning DefaultTuningOf(const Job& job) {
   return all_can ? DefaultTuning(job.spec, std::ssize(job.members)) : ExchangeTuning();
 }
 
-bool NeedsFiles(const JobSpec& spec) {
-  return !spec.script.archive.empty() || spec.checkpoint.upload;
-}
-
-bool NeedsSetup(const JobSpec& spec) {
-  return !spec.script.setup.empty() || !spec.script.secrets.empty() || FillsOutputDirectory(spec) ||
-         (spec.script.ddp && spec.checkpoint.upload) || CodedBits(spec.exchange.encoding) > 0;
-}
-
 bool MayRun(const WorkerInfo& worker, const JobSpec& spec) {
   if (worker.bound_job.empty() ? spec.workers.dedicated : worker.bound_job != spec.name)
     return false;
-  const bool is_new_enough = AlgorithmOf(spec.exchange.algorithm).sends_signs
-                                 ? worker.takes_signs
-                                 : worker.takes_tuning || !NeedsTuningWorkers(spec);
-  return (worker.runs_scripts || !spec.runs_script()) && is_new_enough &&
-         (worker.takes_files || !NeedsFiles(spec)) && (worker.takes_setup || !NeedsSetup(spec));
+  return worker.runs_scripts || !spec.runs_script();
 }
 
 Member MemberOf(const WorkerInfo& worker) {

@@ -75,14 +75,10 @@ struct WorkerInfo {
   std::string rdma;                             // as Member::rdma
   std::string identity = "";                    // name in its certificate; "" = it has none
   bool runs_scripts = false;
-  bool takes_tuning = false;  // it follows a view's tuning, and knows what NeedsTuningWorkers names
-  bool takes_tickets = false;    // in place of pair keys (security/view_ticket.h)
-  bool takes_signs = false;      // it runs sign-mean
-  bool takes_files = false;      // as in gossipgrad.v1.Register
+  bool takes_tickets = false;    // it has TLS, and so a key for tickets (security/view_ticket.h)
   std::string nat_address = {};  // where its stream comes from; "" = from its own machine
   bool finds_address = false;    // it follows command::Announce
-  bool takes_setup = false;      // as in gossipgrad.v1.Register
-  std::string bound_job = {};    // likewise
+  std::string bound_job = {};    // as in gossipgrad.v1.Register
   bool exits_with_job = false;   // likewise
   friend bool operator==(const WorkerInfo&, const WorkerInfo&) = default;
 };
@@ -96,7 +92,6 @@ struct PreparedReport {
   uint64_t total_steps = 0;
   std::string transport;
   uint64_t model_file_checksum = 0;  // 0 = a network of the zoo
-  bool shuffles_first_shards = false;
   bool sends_16_bits = false;
   uint64_t epochs = 0;  // 0 = they follow from the steps
   uint32_t training = 0;
@@ -140,7 +135,7 @@ struct ProgressReport {
   double staleness_steps = -1;  // of what it has mixed last; negative = not known
   std::optional<PairingReport> pairing = std::nullopt;  // of the present view
   LoggedValues logged = {};                             // the newest values
-  uint32_t measured_steps = 0;  // that step_seconds is the mean of; 0 = start-up, or an old worker
+  uint32_t measured_steps = 0;  // that step_seconds is the mean of; 0 = start-up
   // 0 = not known.
   double link_bytes_per_second = 0;
   double link_round_trip_seconds = 0;
@@ -195,7 +190,7 @@ struct FinishedReport {
   uint64_t ring_messages = 0;
   bool model_written = false;  // to spec.model.output
   bool keeps_model = false;    // until the job is over, to write it if nobody else has
-  std::optional<uint64_t> average_top5_correct = std::nullopt;  // older workers send none
+  std::optional<uint64_t> average_top5_correct = std::nullopt;
   std::vector<std::string> class_names = {};
   bool regression = false;   // accuracies and counts of correct samples mean nothing
   uint64_t classes = 0;      // 0 = not known
@@ -583,7 +578,6 @@ struct Job {
       unfit;              // workers that could not prepare it: only where there are too few others
   int put_back = 0;       // times that a loss ended a start: PENDING again
   int interruptions = 0;  // new views though nobody was gone, since the job last got further
-  bool contiguous_shards = false;  // what Begin says in its present start
   bool is_trained = false;     // its present start has been COMPLETING, perhaps in an earlier view
   bool counts_steps = false;   // a script that draws its own batches: each step is one sample
   bool counts_rounds = false;  // what reports call its epochs are rounds
@@ -664,25 +658,11 @@ size_t CountRemaining(const Job& job, Rank without);
 size_t CountWithModel(const Job& job, Rank without);
 // Whether every member but `rank` has reached `phase` or a later one.
 bool OthersReached(const Job& job, Rank rank, MemberPhase phase);
-// Whether the job has fields that a worker without `takes_tuning` would silently ignore.
-bool NeedsTuningWorkers(const JobSpec& spec);
-// Likewise, `takes_files`.
-bool NeedsFiles(const JobSpec& spec);
-// Likewise, `takes_setup`.
-bool NeedsSetup(const JobSpec& spec);
-// Script jobs run only on workers that allow them, and no job on a worker that is too old for it.
+// Script jobs run only on workers that allow them, and a bound worker runs only its own job.
 bool MayRun(const WorkerInfo& worker, const JobSpec& spec);
 // The job as its workers are to run it, with the start timeout for their number. Scripts plan their
 // steps by workers.min and max, so all get those that the job began with.
-class WorkerSpecs {
- public:
-  WorkerSpecs(const Job& job, size_t workers);
-  // A worker without `takes_tuning` refuses a fixed payload, and misreads adaptive_deadline.
-  const std::shared_ptr<const JobSpec>& For(const WorkerInfo& worker) const;
-
- private:
-  std::shared_ptr<const JobSpec> current_, earlier_;
-};
+std::shared_ptr<const JobSpec> SpecForWorkers(const Job& job, size_t workers);
 // The settings with which the job's present members begin (core/spec/exchange/defaults.h).
 ExchangeTuning DefaultTuningOf(const Job& job);
 // The worker as the other members see it. Its host's name is the label "host", unless it has one.

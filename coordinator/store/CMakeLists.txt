@@ -17,7 +17,7 @@ target_link_libraries(gg_coordinator_store_events PUBLIC gg_proto)
 set_target_properties(gg_coordinator_store_events PROPERTIES GG_SEES_PROTOBUF TRUE)
 
 gg_library(coordinator/store
-  SRCS event_codec.cc job_codec.cc memory_store.cc report_codec.cc sqlite_copy.cc sqlite_store.cc
+  SRCS event_codec.cc job_codec.cc memory_store.cc migration.cc report_codec.cc sqlite_copy.cc sqlite_store.cc
   DEPS core core/spec coordinator/state proto proto/codec
   PRIVATE_EXT sqlite
   ABSL status statusor strings span function_ref)

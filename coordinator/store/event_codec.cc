@@ -25,9 +25,8 @@ namespace v1 = gossipgrad::v1;
 // clang-format off
 #define GG_WORKER_FIELDS(X) \
   X(worker_id) X(incarnation) X(software_version) X(host) X(pid) X(address) X(transport) X(device) \
-  X(cpu_threads) X(rdma) X(identity) X(runs_scripts) X(takes_tuning) X(takes_tickets) \
-  X(takes_signs) X(takes_files) X(nat_address) X(finds_address) X(takes_setup) \
-  X(bound_job) X(exits_with_job)
+  X(cpu_threads) X(rdma) X(identity) X(runs_scripts) X(takes_tickets) X(nat_address) \
+  X(finds_address) X(bound_job) X(exits_with_job)
 #define GG_MEMBER_FIELDS(X) \
   X(step) X(epoch) X(loss) X(learning_rate) X(samples_per_second) X(comm_wait_ratio) \
   X(skipped_exchanges) X(partner_distance) X(completing) X(ring_wait_ratio) X(evaluation_ratio)
@@ -157,7 +156,6 @@ struct Encoder {
   void operator()(const event::JobAdvanced& e) const {
     pb::Advanced* to = out->mutable_advanced();
     to->set_job_id(e.job_id);
-    to->set_contiguous_shards(e.contiguous_shards);
     to->set_script_epochs(e.script_epochs);
     to->set_counts_steps(e.counts_steps);
     to->set_counts_rounds(e.counts_rounds);
@@ -165,12 +163,11 @@ struct Encoder {
     to->set_state(static_cast<v1::JobState>(e.state));
   }
   void operator()(const event::JobRegrouped& e) const {
-    pb::Regrouped* to = e.kept > 0 ? out->mutable_regrouped_by_change() : out->mutable_regrouped();
+    pb::Regrouped* to = out->mutable_regrouped();
     to->set_kept(e.kept);
     to->set_job_id(e.job_id);
     *to->mutable_time() = ToProto(e.time);
-    to->set_tuned(e.change == ViewChange::kTuned);
-    to->set_change(static_cast<int>(to->tuned() ? ViewChange::kRenewed : e.change));
+    to->set_change(static_cast<int>(e.change));
     if (e.tuning.exchange != ExchangeTuning()) *to->mutable_tuning() = ToProto(e.tuning.exchange);
     to->set_hides_latency(e.tuning.hides_latency);
     to->set_view(e.view);
@@ -266,25 +263,20 @@ Event ReadAssigned(const pb::Assigned& from) {
 
 absl::StatusOr<Event> ReadAdvanced(const pb::Advanced& from) {
   GG_ASSIGN_OR_RETURN(const JobState state, ReadState(from.state()));
-  return event::JobAdvanced{from.job_id(),
-                            FromProto(from.time()),
-                            state,
-                            from.contiguous_shards(),
-                            from.script_epochs(),
-                            from.counts_steps(),
-                            from.counts_rounds()};
+  return event::JobAdvanced{from.job_id(),        FromProto(from.time()), state,
+                            from.script_epochs(), from.counts_steps(),    from.counts_rounds()};
 }
 
 absl::StatusOr<Event> ReadRegrouped(const pb::Regrouped& from) {
   if (from.change() < static_cast<int>(ViewChange::kLost) ||
-      from.change() > static_cast<int>(ViewChange::kRenewed)) {
+      from.change() > static_cast<int>(ViewChange::kTuned)) {
     return absl::FailedPreconditionError(
         absl::StrCat("change ", from.change(), " of a view is of a newer version"));
   }
   event::JobRegrouped e;
   e.job_id = from.job_id();
   e.time = FromProto(from.time());
-  e.change = from.tuned() ? ViewChange::kTuned : static_cast<ViewChange>(from.change());
+  e.change = static_cast<ViewChange>(from.change());
   e.tuning = {FromProto(from.tuning()), from.hides_latency()};
   const std::vector<int64_t>& shares = e.tuning.exchange.shares;
   const auto is_share = [](int64_t n) { return n >= 1 && n <= ExchangeTuning::kFullShare; };
@@ -430,8 +422,6 @@ absl::StatusOr<Event> DecodeEvent(absl::string_view bytes) {
                                            : -1};
     case pb::StoredEvent::kRegrouped:
       return ReadRegrouped(stored.regrouped());
-    case pb::StoredEvent::kRegroupedByChange:
-      return ReadRegrouped(stored.regrouped_by_change());
     case pb::StoredEvent::kScaled:
       return event::JobScaled{stored.scaled().job_id(), FromProto(stored.scaled().time()),
                               stored.scaled().min(), stored.scaled().max()};
@@ -444,6 +434,7 @@ absl::StatusOr<Event> DecodeEvent(absl::string_view bytes) {
       return ReadMemberFinished(stored.member_finished());
     case pb::StoredEvent::kReached:
       return ReadReached(stored.reached());
+    case pb::StoredEvent::kRegroupedByChange:  // The migration leaves none.
     case pb::StoredEvent::BODY_NOT_SET:
       break;
   }

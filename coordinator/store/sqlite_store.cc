@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "coordinator/store/event_codec.h"
+#include "coordinator/store/migration.h"
 #include "coordinator/store/sqlite_copy.h"
 #include "core/fail_points.h"
 #include "core/status.h"
@@ -27,10 +28,23 @@ constexpr char kCreate[] =
     " kind INTEGER NOT NULL, body BLOB NOT NULL);"
     "CREATE INDEX events_by_job ON events (job_id);";
 
-// Programs that do not know this table leave it alone, so it does not count as another schema. What they have forgotten goes here.
+// The earliest stores of schema 1 lack this table.
 constexpr char kCreateHistories[] =
-    "CREATE TABLE IF NOT EXISTS histories (job_id TEXT PRIMARY KEY, body BLOB NOT NULL);"
-    "DELETE FROM histories WHERE job_id NOT IN (SELECT job_id FROM events WHERE kind <> 1)";
+    "CREATE TABLE IF NOT EXISTS histories (job_id TEXT PRIMARY KEY, body BLOB NOT NULL)";
+
+// Programs that did not know the histories have left those of the jobs that they forgot.
+constexpr char kMigrate[] =
+    "DELETE FROM histories WHERE job_id NOT IN (SELECT job_id FROM events WHERE kind <> 1);"
+    "UPDATE histories SET body = migrate_history(body);"
+    "UPDATE events SET body = migrate_event(body)";
+
+// Makes an SQL function of one blob from a function of migration.h.
+template <std::string (*kConvert)(const std::string&)>
+void ConvertBlob(sqlite3_context* context, int /*count*/, sqlite3_value** values) {
+  const auto* const data = static_cast<const char*>(sqlite3_value_blob(values[0]));
+  const std::string result = kConvert({data, data + sqlite3_value_bytes(values[0])});
+  sqlite3_result_blob64(context, result.data(), result.size(), SQLITE_TRANSIENT);
+}
 
 struct CloseDb {
   void operator()(sqlite3* db) const { sqlite3_close(db); }
@@ -86,7 +100,6 @@ class SqliteStore final : public JobStore {
     GG_RETURN_IF_ERROR(Run("PRAGMA wal_autocheckpoint=256"));
     GG_RETURN_IF_ERROR(Run("BEGIN EXCLUSIVE"));
     absl::Status status = CheckSchema();
-    if (status.ok()) status = Run(kCreateHistories);
     if (status.ok()) return Run("COMMIT");
     Run("ROLLBACK").IgnoreError();  // the first error is the one to tell
     return status;
@@ -175,6 +188,7 @@ class SqliteStore final : public JobStore {
     GG_ASSIGN_OR_RETURN(const int64_t tables, Number("SELECT count(*) FROM sqlite_master"));
     if (version == 0 && application == 0 && tables == 0) {
       GG_RETURN_IF_ERROR(Run(kCreate));
+      GG_RETURN_IF_ERROR(Run(kCreateHistories));
       GG_RETURN_IF_ERROR(Run(absl::StrCat("PRAGMA application_id=", kApplicationId)));
       return Run(absl::StrCat("PRAGMA user_version=", kStoreSchemaVersion));
     }
@@ -187,7 +201,20 @@ class SqliteStore final : public JobStore {
           absl::StrCat("store ", path_, ": has schema ", version, ", this program knows up to ",
                        kStoreSchemaVersion, ": use the version that wrote it, or a newer one"));
     }
-    return absl::OkStatus();
+    return version < kStoreSchemaVersion ? Migrate() : absl::OkStatus();
+  }
+
+  absl::Status Migrate() {
+    for (const auto& [function, convert] :
+         {std::pair("migrate_event", &ConvertBlob<MigrateEvent>),
+          std::pair("migrate_history", &ConvertBlob<MigrateHistory>)}) {
+      const int code = sqlite3_create_function(db_.get(), function, 1, SQLITE_UTF8, nullptr,
+                                               convert, nullptr, nullptr);
+      if (code != SQLITE_OK) return Error(db_.get(), code, path_, "preparing its migration");
+    }
+    GG_RETURN_IF_ERROR(Run(kCreateHistories));
+    GG_RETURN_IF_ERROR(Run(kMigrate));
+    return Run(absl::StrCat("PRAGMA user_version=", kStoreSchemaVersion));
   }
 
   // What is written to a file without its name nobody would find again.

@@ -15,7 +15,7 @@
 
 namespace gg {
 
-inline constexpr int kStoreSchemaVersion = 1;
+inline constexpr int kStoreSchemaVersion = 2;
 
 struct SqliteStoreOptions {
   std::string path;
@@ -23,7 +23,8 @@ struct SqliteStoreOptions {
   absl::Duration busy_timeout = absl::Seconds(3);
 };
 
-// Creates the file when it is not there. Errors name the path and say what to do:
+// Creates the file when it is not there, and migrates one of an earlier schema in one transaction.
+// Errors name the path and say what to do:
 // kPermissionDenied / kNotFound: cannot be opened or written. kUnavailable: another coordinator has
 // it. kDataLoss: not a store, or damaged. kFailedPrecondition: written by a newer version.
 absl::StatusOr<std::unique_ptr<JobStore>> OpenSqliteStore(const SqliteStoreOptions& options);

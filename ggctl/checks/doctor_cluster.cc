@@ -15,7 +15,7 @@
 #include "ggctl/output/tables.h"
 #include "platform/host.h"
 #include "proto/codec/link_notes.h"
-#include "proto/codec/version.h"
+#include "proto/version.h"
 
 namespace gg {
 
@@ -74,7 +74,7 @@ std::vector<Check> LongLinks(const v1::ProbeWorkersResponse& workers) {
   return checks;
 }
 
-// Gives no line if there is no bucket, or if the coordinator is too old or this user may not ask.
+// Gives no line if there is no bucket, or if this user may not ask.
 std::optional<Check> CheckBucket(const absl::StatusOr<v1::ProbeBucketResponse>& probe) {
   constexpr char kRemedy[] = "check the coordinator's key and its route to the bucket";
   if (absl::IsDeadlineExceeded(probe.status()))
@@ -238,7 +238,7 @@ Check CheckWorkers(const v1::ProbeWorkersResponse& workers) {
   return {"workers", Verdict::kFailed,
           absl::StrCat(found, absent.empty() ? "" : "; no connection to ", Listed(absent),
                        silent.empty() ? "" : "; no answer from ", Listed(silent)),
-          "check the log there: the process may be dead, frozen or from an older release"};
+          "check the log there: the process may be dead or frozen"};
 }
 
 std::vector<Check> CheckReach(const v1::ProbeWorkersResponse& workers) {

@@ -11,6 +11,7 @@
 #include <cstring>
 #include <limits>
 #include <map>
+#include <type_traits>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -25,7 +26,7 @@
 #include "gossipgrad/v1/join_service.grpc.pb.h"
 #include "platform/host.h"
 #include "proto/codec/job_spec_codec.h"
-#include "proto/codec/version.h"
+#include "proto/version.h"
 #include "security/grpc/connection_trouble.h"
 
 namespace gg {
@@ -43,6 +44,14 @@ constexpr int kFirstReconnectMs = 100;
 constexpr int kConnectMs = 10'000;
 constexpr int kMaxMessageBytes = 64 << 20;  // a list of many jobs
 constexpr int kQuietMs = 1000;  // of a stream, before its server is asked for a sign of life
+
+// These requests change nothing, so their own answer may show the coordinator's protocol.
+template <typename Request>
+constexpr bool kOnlyReads =
+    std::is_same_v<Request, v1::GetJobRequest> || std::is_same_v<Request, v1::ListJobsRequest> ||
+    std::is_same_v<Request, v1::ListWorkersRequest> ||
+    std::is_same_v<Request, v1::GetHistoryRequest> ||
+    std::is_same_v<Request, v1::GetServerInfoRequest>;
 
 // Whether the server ended the call, rather than the connection to it. Older gRPC says so in the
 // error's text. Newer versions do not, which leaves the connection's state after the call.
@@ -123,6 +132,7 @@ std::shared_ptr<grpc::Channel> JobClient::Connect(Purpose purpose) const {
 
 JobClient::RunningCall::RunningCall(JobClient* client, grpc::ClientContext* context)
     : client_(client), context_(context) {
+  NameProtocol(*context_);
   MutexLock lock(&client_->mu_);
   started_ = !client_->shut_down_;
   if (started_) client_->running_.insert(context_);
@@ -196,11 +206,23 @@ absl::Status JobClient::CallOnce(
     grpc::Status (v1::JobService::Stub::*method)(grpc::ClientContext*, const Request&, Response*),
     grpc::ClientContext* context, const Request& request, Response* response) {
   if (!tls_.ok()) return tls_.status();
-  GG_RETURN_IF_ERROR(CheckText(request));
   const RunningCall running(this, context);
   if (!running.started()) return absl::CancelledError("the client was shut down");
   const grpc::Status status = ((*stub_).*method)(context, request, response);
-  return FromGrpc(status, *context, server_, channel_->GetState(false) == GRPC_CHANNEL_READY);
+  GG_RETURN_IF_ERROR(
+      FromGrpc(status, *context, server_, channel_->GetState(false) == GRPC_CHANNEL_READY));
+  if constexpr (std::is_same_v<Request, v1::GetServerInfoRequest>) {
+    protocol_ = response->protocol_version();
+    return absl::OkStatus();
+  } else {
+    protocol_ = ProtocolIn(context->GetServerInitialMetadata());
+    return CheckProtocols("ggctl", kProtocolVersion, protocol_);
+  }
+}
+
+absl::Status JobClient::CheckProtocol() {
+  if (protocol_ != kProtocolVersion) GG_RETURN_IF_ERROR(ServerInfo().status());
+  return CheckProtocols("ggctl", kProtocolVersion, protocol_);
 }
 
 // All calls are safe to repeat: reads, a submit with its request id, and what changes nothing the
@@ -210,6 +232,8 @@ absl::Status JobClient::Call(grpc::Status (v1::JobService::Stub::*method)(grpc::
                                                                           const Request&,
                                                                           Response*),
                              const Request& request, Response* response) {
+  GG_RETURN_IF_ERROR(CheckText(request));
+  if constexpr (!kOnlyReads<Request>) GG_RETURN_IF_ERROR(CheckProtocol());
   const absl::Time deadline = absl::Now() + timeout_;
   absl::Status first;
   {
@@ -253,8 +277,8 @@ absl::StatusOr<Response> JobClient::CallOther(grpc::Status (Stub::*method)(grpc:
                                                                            const Request&,
                                                                            Response*),
                                               const Request& request) {
-  if (!tls_.ok()) return tls_.status();
   GG_RETURN_IF_ERROR(CheckText(request));
+  GG_RETURN_IF_ERROR(CheckProtocol());
   grpc::ClientContext context;
   context.set_deadline(absl::ToChronoTime(absl::Now() + timeout_));
   const RunningCall running(this, &context);
@@ -314,28 +338,6 @@ absl::StatusOr<v1::Job> JobClient::Submit(const JobSpec& job, const std::string&
                        name, " into single quotes"));
     }
     (*request.mutable_secrets())[name] = value;
-  }
-  // An older coordinator drops fields that it does not know, and would train by another method.
-  if (spec.exchange.outer_optimizer != "none" || spec.exchange.fragments > 1 ||
-      spec.exchange.partners > 1) {
-    request.set_validate_only(true);
-    GG_ASSIGN_OR_RETURN(const v1::Job echo, CallForJob(&v1::JobService::Stub::SubmitJob, request));
-    if (spec.exchange.partners > 1 && !echo.spec().exchange().has_partners()) {
-      return absl::FailedPreconditionError(
-          "the coordinator is too old for spec.exchange.partners; upgrade it, or remove that");
-    }
-    if (!echo.spec().exchange().has_outer_optimizer()) {
-      return absl::FailedPreconditionError(
-          "the coordinator is too old for spec.exchange.outer_optimizer and "
-          "spec.exchange.fragments; upgrade it, or remove them");
-    }
-  }
-  if (spec.workers.max_seconds > 0 || !spec.script.setup.empty() || !spec.script.secrets.empty()) {
-    request.set_validate_only(true);
-    GG_ASSIGN_OR_RETURN(const v1::Job echo, CallForJob(&v1::JobService::Stub::SubmitJob, request));
-    if (!echo.spec().workers().has_max_seconds())
-      return absl::FailedPreconditionError(
-          "the coordinator is too old for time limits, secrets and spec.script.setup; upgrade it");
   }
   request.set_validate_only(validate_only);
   return CallForJob(&v1::JobService::Stub::SubmitJob, request);
@@ -407,8 +409,8 @@ absl::Status JobClient::ReadStream(std::unique_ptr<grpc::ClientReader<Response>>
                                        grpc::ClientContext*, const Request&),
                                    const Request& request,
                                    absl::FunctionRef<bool(const Response&)> take) {
-  if (!tls_.ok()) return tls_.status();
   GG_RETURN_IF_ERROR(CheckText(request));
+  GG_RETURN_IF_ERROR(CheckProtocol());
   const auto stub = std::make_unique<Stub>(Connect(Purpose::kStreams));
   grpc::ClientContext context;
   const RunningCall running(this, &context);

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The coordinator's JobService with deadlines, one retry and absl::Status. Field violations of the
-// server travel as a payload of the status: ViolationsOf(). Thread-safety: thread-safe.
+// server travel as a payload of the status: ViolationsOf(). Every call but ServerInfo fails with
+// kFailedPrecondition if the coordinator speaks another protocol. Thread-safety: thread-safe.
 #ifndef GOSSIPGRAD_GGCTL_CLIENT_CLIENT_H_
 #define GOSSIPGRAD_GGCTL_CLIENT_CLIENT_H_
 
 #include <grpcpp/channel.h>
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -37,7 +39,6 @@ class JobClient {
   JobClient(const std::string& server, absl::Duration timeout, MaybeTls tls = nullptr);
 
   // The same `request_id` again never makes a second job, so that a retry is safe.
-  // kFailedPrecondition: the coordinator is too old for the job's method.
   // The values of spec.script.secrets come from the environment; kInvalidArgument: one is missing.
   absl::StatusOr<gossipgrad::v1::Job> Submit(const JobSpec& spec, const std::string& request_id,
                                              bool validate_only);
@@ -46,7 +47,6 @@ class JobClient {
   // These two return large jobs without their workers (proto/json/brief_job.h).
   absl::StatusOr<gossipgrad::v1::Job> GetBrief(const std::string& name);
   absl::StatusOr<std::vector<gossipgrad::v1::Job>> List();
-  // kUnimplemented: the coordinator is of a release that keeps none.
   absl::StatusOr<gossipgrad::v1::JobHistory> History(const std::string& name);
   absl::StatusOr<gossipgrad::v1::Job> Cancel(const std::string& name, const std::string& reason);
   absl::StatusOr<gossipgrad::v1::Job> Pause(const std::string& name, const std::string& reason);
@@ -83,6 +83,10 @@ class JobClient {
   absl::StatusOr<gossipgrad::v1::ProbeWorkersResponse> ProbeWorkers(absl::Duration patience,
                                                                     uint64_t seed);
 
+  // Asks the coordinator for its protocol, unless an answer has shown the right one. One of protocol 1
+  // refuses no caller, so this precedes each stream and each call that may change something.
+  absl::Status CheckProtocol();
+
   gossipgrad::v1::JobService::Stub& stub() { return *stub_; }
   const std::string& server() const { return server_; }
   absl::Duration timeout() const { return timeout_; }
@@ -91,8 +95,8 @@ class JobClient {
   // Ends all running calls with kCancelled and lets none begin: for a thread that must be joined.
   void Shutdown();
 
-  // A call that Shutdown() ends, for as long as this object lives. When `started()` is false the
-  // call must not be made.
+  // A call that Shutdown() ends, for as long as this object lives. It names the protocol. When
+  // `started()` is false the call must not be made.
   class RunningCall {
    public:
     RunningCall(JobClient* client, grpc::ClientContext* context);
@@ -148,6 +152,7 @@ class JobClient {
   const MaybeTls tls_;
   const std::shared_ptr<grpc::Channel> channel_;
   const std::unique_ptr<gossipgrad::v1::JobService::Stub> stub_;
+  std::atomic<uint32_t> protocol_ = 0;  // in the coordinator's last answer
   Mutex mu_;
   bool shut_down_ ABSL_GUARDED_BY(mu_) = false;
   std::unordered_set<grpc::ClientContext*> running_ ABSL_GUARDED_BY(mu_);

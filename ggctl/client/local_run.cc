@@ -194,7 +194,7 @@ class Run {
 
   ExitCode WriteLocalReport() {
     // Without a history, the curves have a point for each epoch.
-    const v1::JobHistory history = ReadHistory(&*client_, outcome_.job).value_or(v1::JobHistory());
+    const v1::JobHistory history = client_->History(outcome_.job.id()).value_or(v1::JobHistory());
     const std::string html = ReportToHtml(
         {outcome_.job, history, "Made by ggctl " GG_VERSION " with: ggctl local run --report."});
     if (const absl::Status written = WriteOutFile(options_.report, html); !written.ok()) {

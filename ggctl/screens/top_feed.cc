@@ -44,7 +44,7 @@ TopData ReadTopData(JobClient* client, const std::string& name) {
   data.status = job.status();
   if (!job.ok()) return data;
   data.job = *std::move(job);
-  auto history = ReadHistory(client, data.job);
+  auto history = client->History(data.job.id());
   data.status = history.status();
   if (history.ok()) data.history = *std::move(history);
   return data;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What a worker has measured travels as notes behind the texts WorkerStatus.transport and
-// Reach.detail, which a coordinator of any release passes on:
+// Reach.detail, which the coordinator passes on:
 //   grpc over tcp 10.0.0.2:7080; site: east; link: to worker-2, round trip 60 ms, ...
 // A note has no semicolon. web/page/links.js reads the same format.
 // Thread-safety: pure functions. Their results point into `text`.

@@ -18,7 +18,7 @@
 namespace gg::rdma {
 namespace {
 
-constexpr absl::string_view kLinkGreeting = "GG-RDMA1";
+constexpr absl::string_view kLinkGreeting = "GG-RDMA2";
 constexpr int kReceives = 2;
 // A polled completion is seen sooner than a reported one; two ends on one processor must let each other run.
 constexpr absl::Duration kSpin = absl::Microseconds(200);
@@ -54,29 +54,22 @@ absl::Status LinkEnd::Prepare(std::shared_ptr<Context> context, const ChosenPort
 
 absl::StatusOr<uint64_t> LinkEnd::Meet(SideLine& line, uint64_t note) {
   const absl::Time deadline = RealClock().Now() + patience_;
-  // Every release reads this greeting. The key's unused upper half offers a newer endpoint.
-  const uint64_t key_and_version = region_->remote_key() | uint64_t{kEndpointVersion} << 32;
-  const std::string own = absl::StrCat(kLinkGreeting, EncodeEndpoint(pair_->local(), 1),
+  const std::string own = absl::StrCat(kLinkGreeting, EncodeEndpoint(pair_->local()),
                                        WordBytes(reinterpret_cast<uint64_t>(memory_.data())),
-                                       WordBytes(key_and_version), WordBytes(note));
+                                       WordBytes(region_->remote_key()), WordBytes(note));
   line_fd_ = line.fd();
   GG_RETURN_IF_ERROR(line.Write(own, deadline));
   GG_ASSIGN_OR_RETURN(const std::string text, line.Read(own.size(), deadline));
   absl::string_view rest = text;
   if (!absl::ConsumePrefix(&rest, kLinkGreeting)) {
     return absl::FailedPreconditionError(
-        "the other end is not a compatible version of `ggctl doctor rdma`");
+        "the other end is not a `ggctl doctor rdma` of this release: install the same one on both");
   }
-  std::string endpoint(rest.substr(0, kEndpointBytes));
+  const std::string endpoint(rest.substr(0, kEndpointBytes));
   rest.remove_prefix(kEndpointBytes);
   remote_address_ = TakeWord(rest);
-  const uint64_t other_key = TakeWord(rest);
-  remote_key_ = static_cast<uint32_t>(other_key);
+  remote_key_ = static_cast<uint32_t>(TakeWord(rest));
   const uint64_t other_note = TakeWord(rest);
-  if (other_key >> 32 >= kEndpointVersion) {
-    GG_RETURN_IF_ERROR(line.Write(EncodeEndpoint(pair_->local()), deadline));
-    GG_ASSIGN_OR_RETURN(endpoint, line.Read(kEndpointBytes, deadline));
-  }
   GG_ASSIGN_OR_RETURN(
       const Endpoint remote,
       DecodeEndpoint({reinterpret_cast<const uint8_t*>(endpoint.data()), endpoint.size()}));

@@ -14,6 +14,7 @@
 #include "gossipgrad/v1/join_service.grpc.pb.h"
 #include "platform/cache_folder.h"
 #include "platform/file_lock.h"
+#include "proto/version.h"
 #include "security/authority.h"
 #include "security/grpc/connection_trouble.h"
 #include "security/grpc/tls.h"
@@ -44,6 +45,7 @@ absl::StatusOr<TlsIdentity> FetchCertificate(const JoinToken& token, const std::
   request.set_name(name);
   gossipgrad::v1::JoinResponse response;
   grpc::ClientContext context;
+  NameProtocol(context);
   context.set_deadline(absl::ToChronoTime(absl::Now() + timeout));
   const grpc::Status status = stub->Join(&context, request, &response);
   if (status.ok())

@@ -67,6 +67,11 @@ class Lanes(ClusterTest):
         submit(self.daemons, "breaks", 3, "--wait")
         self.assertEqual(status_of(self.daemons)["restarts"], 0)
 
+    def test_a_program_of_another_protocol_is_refused(self):
+        submit(self.daemons, "outdated", 3)
+        wait_until(lambda: status_of(self.daemons)["state"] == "Failed")
+        self.assertIn("use the Python package gossipgrad of the same release", status_of(self.daemons)["reason"])
+
     def test_a_worker_that_dies_breaks_an_idle_relay(self):
         submit(self.daemons, "idles", 3)
         directory = self.daemons.directory

@@ -10,15 +10,17 @@ from concurrent.futures import ThreadPoolExecutor
 from script_cluster import reserve_port
 
 from gossipgrad._protocol.link import SocketLink
+from gossipgrad._protocol.messages import VERSION
 
 
 def _serve(connection, hello):
     requests = []
     link = SocketLink(connection)
     with contextlib.suppress(SystemExit):
-        link.send({"op": "hello", "version": 4, "ddp": True, **hello})
+        link.send({"op": "hello", "version": VERSION, "ddp": True, **hello})
         while True:
             requests.append(link.receive().keys)
+            assert requests[-1].pop("version") == VERSION
             link.send({"op": "ok", "rank": 0})
     return requests
 

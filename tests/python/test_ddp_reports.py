@@ -11,7 +11,6 @@ from ddp_ranks import run_ranks
 from trainer_records import SCRIPTS, Records
 
 PROGRAM = [sys.executable, SCRIPTS / "small_programs.py"]
-NEW_WORKER = {"reports": True}
 long = pytest.mark.long
 
 
@@ -23,19 +22,25 @@ def ops(requests):
     ("programs", "mode"), [("alone ddp", "auto"), ("unwrapped", "auto"), pytest.param("ddp", "off", marks=long)]
 )
 def test_each_step_in_the_jobs_world_is_reported(tmp_path, programs, mode):
-    for requests in run_ranks([*PROGRAM, *programs.split()], [tmp_path] * 2, hello=NEW_WORKER, GOSSIPGRAD_DDP=mode):
+    for requests in run_ranks([*PROGRAM, *programs.split()], [tmp_path] * 2, hello={}, GOSSIPGRAD_DDP=mode):
         assert ops(requests) == ["start"] + ["next"] * 6
         assert {each["bits"] for each in requests[1:]} == {32}
 
 
-def test_an_old_worker_gets_no_new_request_and_one_rank_has_no_bits(tmp_path):
+def test_one_rank_has_no_bits(tmp_path):
     (requests,) = run_ranks([*PROGRAM, "alone"], [tmp_path], hello={})
-    assert ops(requests) == ["next"] * 6
-    assert "bits" not in requests[0]
+    assert ops(requests) == ["start"] + ["next"] * 6
+    assert "bits" not in requests[1]
+
+
+def test_a_worker_of_another_protocol_is_told_to_fail_the_job(tmp_path):
+    ((error, *_),) = run_ranks([*PROGRAM, "alone"], [tmp_path], hello={"version": 3})
+    assert error["op"] == "error"
+    assert "speaks version 3" in error["message"]
 
 
 def test_the_empty_step_of_a_distributed_load_does_not_count(tmp_path):
-    for start, *steps in run_ranks([*PROGRAM, "resumed_fsdp"], [tmp_path] * 2, hello=NEW_WORKER):
+    for start, *steps in run_ranks([*PROGRAM, "resumed_fsdp"], [tmp_path] * 2, hello={}):
         assert start == {"op": "start", "loaded": True, "first_step": 40}
         assert ops(steps) == ["next"] * 6
 
@@ -44,7 +49,7 @@ def test_the_empty_step_of_a_distributed_load_does_not_count(tmp_path):
 @pytest.mark.parametrize(("program", "loaded"), [("ddp", [False, None]), ("loads_weights_on_rank_0", [None, None])])
 @pytest.mark.plain
 def test_only_a_rank_that_is_sure_says_that_nothing_was_loaded(tmp_path, program, loaded):
-    machines = run_ranks([*PROGRAM, program], [tmp_path] * 2, hello=NEW_WORKER)
+    machines = run_ranks([*PROGRAM, program], [tmp_path] * 2, hello={})
     assert [requests[0].get("loaded") for requests in machines] == loaded
 
 
@@ -59,14 +64,14 @@ def test_only_a_rank_that_is_sure_says_that_nothing_was_loaded(tmp_path, program
 )
 def test_a_process_outside_the_jobs_world_fails_the_job(tmp_path, program, host, remedy):
     command = Records(tmp_path).command(use_cpu=False) if program == "trainer" else [*PROGRAM, program]
-    _, (error,) = run_ranks(command, [tmp_path] * 2, code=1, hello=NEW_WORKER, host=host)
+    _, (error,) = run_ranks(command, [tmp_path] * 2, code=1, hello={}, host=host)
     assert error["op"] == "error"
     assert remedy in error["message"]
 
 
 def test_processes_may_train_separately_on_request(tmp_path):
     for requests in run_ranks([*PROGRAM, "world_of_one"], [tmp_path] * 2, hello={}, GOSSIPGRAD_INDEPENDENT=1):
-        assert ops(requests) == ["next"] * 6
+        assert ops(requests) == ["start"] + ["next"] * 6
 
 
 @pytest.mark.parametrize(

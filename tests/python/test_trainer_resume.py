@@ -148,7 +148,7 @@ def test_a_job_hears_of_each_step_and_save(tmp_path, undisturbed, resumes):
     shutil.copytree(undisturbed().directory / "out/checkpoint-8", tmp_path / "out/checkpoint-8")
     records = Records(tmp_path)
     command = records.command(resume=True)
-    ((start, *rest),) = run_ranks(command, [tmp_path], 2, hello={"reports": True}, GOSSIPGRAD_RESUME=resumes)
+    ((start, *rest),) = run_ranks(command, [tmp_path], 2, hello={}, GOSSIPGRAD_RESUME=resumes)
     assert start == {"op": "start", "loaded": True, "first_step": 8, "total_steps": 24, "saves_on_notice": resumes}
     expected = [(step, "next") for step in ALL_STEPS[8:]] + [(16, "saved"), (24, "saved")]
     assert [(each["step"], each["op"]) for each in rest] == sorted(expected)

@@ -17,6 +17,7 @@ from fake_worker import Worker
 from gossipgrad._base import traits
 from gossipgrad._compression.transport.worker_link import WorkerLink
 from gossipgrad._protocol.link import SocketLink
+from gossipgrad._protocol.messages import VERSION
 from gossipgrad._session import data_traits
 
 IMAGE, LABEL = (f"the training data (item {index} of a sample)" for index in range(2))
@@ -170,11 +171,12 @@ def test_a_ddp_program_describes_itself_once(asks):
     ours, theirs = socket.socketpair()
     with ours, theirs:
         link, worker = WorkerLink(ours, X.device, 60), SocketLink(theirs)
-        for keys in ({"op": "hello", "traits": asks}, *[{"op": "ok"}] * 4):
+        for keys in ({"op": "hello", "version": VERSION, "traits": asks}, *[{"op": "ok"}] * 4):
             worker.send(keys)
         for _ in range(2):
             link.report({"op": "next"})
         link.end_reports(60)
         if asks:
-            assert worker.receive().keys == {"op": "describe", "device": "cpu", "traits": traits.of_program()}
+            described = {"op": "describe", "version": VERSION, "device": "cpu", "traits": traits.of_program()}
+            assert worker.receive().keys == described
         assert [worker.receive().keys["op"] for _ in range(2)] == ["next", "next"]

@@ -51,7 +51,7 @@ export class Pager {
     set(this.next, 'aria-disabled', String(end === matching));
   }
 
-  /** The same from a document's worker_counts, and returns the total. An older coordinator sends none, and all `workers`. */
+  /** The same from a document's worker_counts, and returns the total. A document without them has all `workers`. */
   updateFrom(counts, workers) {
     if (!counts) {
       show(this.element, false);

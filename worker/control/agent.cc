@@ -13,8 +13,8 @@
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "gossipgrad/v1/worker_control.grpc.pb.h"
-#include "proto/codec/version.h"
 #include "proto/codec/view_packing.h"
+#include "proto/version.h"
 #include "security/grpc/connection_trouble.h"
 #include "worker/control/control_channel.h"
 #include "worker/control/job_record.h"
@@ -73,7 +73,6 @@ class StreamAgent final : public Agent {
         outbox_(clock),
         backoff_(options_.backoff, options_.registration.incarnation()) {
     options_.registration.set_protocol_version(kProtocolVersion);
-    options_.registration.set_takes_packed_views(true);
     metrics_.Set(GaugeId::kCoordinatorConnected, 0);
     thread_ = std::thread([this] { Run(); });
     if (options_.metrics_report) metrics_thread_ = std::thread([this] { ReportMetrics(); });
@@ -339,7 +338,7 @@ class StreamAgent final : public Agent {
       case CoordinatorMessage::kReadLog:
         return handler_.OnReadLog(message.read_log());
       case CoordinatorMessage::BODY_NOT_SET:
-        return;  // an order that this release does not know
+        return;
     }
   }
 

@@ -45,23 +45,21 @@ StartsByFile StartsOfFiles(const Delivery& delivery, const FileTree& output,
   return starts;
 }
 
-std::string ListOfFiles(const StartsByFile& files, bool with_starts) {
+std::string ListOfFiles(const StartsByFile& files) {
   std::string list;
-  for (const auto& [path, view] : files)
-    list += absl::StrCat(with_starts ? absl::StrCat(view, " ") : "", path) + '\0';
+  for (const auto& [path, view] : files) list += absl::StrCat(view, " ", path) + '\0';
   return list;
 }
 
-std::map<std::string, int> OwnersOfFiles(const std::vector<std::string>& lists, bool with_starts) {
+std::map<std::string, int> OwnersOfFiles(const std::vector<std::string>& lists) {
   std::map<std::string, int> owners;
   StartsByFile latest;
   for (int rank = 0; rank < std::ssize(lists); ++rank) {
     for (const absl::string_view entry : absl::StrSplit(lists[rank], '\0', absl::SkipEmpty())) {
-      const size_t space = with_starts ? entry.find(' ') : absl::string_view::npos;
+      const size_t space = entry.find(' ');
       const std::string path(entry.substr(space + 1));
       uint64_t view = 0;
-      if (path.ends_with('/') || (with_starts && !absl::SimpleAtoi(entry.substr(0, space), &view)))
-        continue;
+      if (path.ends_with('/') || !absl::SimpleAtoi(entry.substr(0, space), &view)) continue;
       if (owners.contains(path) && view <= latest[path]) continue;
       owners[path] = rank;
       latest[path] = view;

@@ -26,10 +26,10 @@ void MarkStart(const std::string& job_directory, uint64_t view);
 StartsByFile StartsOfFiles(const Delivery& delivery, const FileTree& output,
                            const std::set<std::filesystem::path>& inherited);
 
-// Returns what a member tells the others. Release 0.5 reads no starts.
-std::string ListOfFiles(const StartsByFile& files, bool with_starts);
+// Returns what a member tells the others.
+std::string ListOfFiles(const StartsByFile& files);
 // Returns the rank that uploads each file, from the lists of all members.
-std::map<std::string, int> OwnersOfFiles(const std::vector<std::string>& lists, bool with_starts);
+std::map<std::string, int> OwnersOfFiles(const std::vector<std::string>& lists);
 
 }  // namespace gg
 

@@ -277,10 +277,9 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     log_->Log(run_fails ? LogLevel::kError : LogLevel::kInfo, "worker ends",
               {{"reason", reason}, {"exit_code", absl::StrCat(code)}});
     const absl::Time begin = RealClock().Now();
-    const bool stops_ddp =
-        supports_handover_ && attached_ == nullptr && hold_.DepartFromDdpJob(reason);
+    const bool stops_ddp = attached_ == nullptr && hold_.DepartFromDdpJob(reason);
     bool has_departed = stops_ddp;
-    if (code == kExitSignal + SIGTERM && supports_handover_) {
+    if (code == kExitSignal + SIGTERM) {
       runner_->orders().HandOver(begin + kHandoverShare * flags_.grace,
                                  [&](const std::string& job_id) {
                                    gossipgrad::v1::WorkerMessage message;
@@ -452,10 +451,6 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     };
     auto& hello = options.registration;
     hello.set_awaits_ready(true);
-    hello.set_takes_tuning(true);
-    hello.set_takes_signs(true);
-    hello.set_takes_files(true);
-    hello.set_takes_setup(true);
     hello.set_bound_job(flags_.job);
     hello.set_exits_with_job(flags_.exits_with_job());
     hello.set_finds_address(flags_.finds_address && attached_ == nullptr);
@@ -498,7 +493,7 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
   }
 
   void SendFailureOfRun(gossipgrad::v1::WorkerMessage message) {
-    const bool is_broken = message.failed().worker_fault();
+    const bool is_broken = message.failed().cause() == std::to_underlying(FailureCause::kWorker);
     message.mutable_failed()->set_traceback(console_->TakeTraceback());
     Send(std::move(message));
     if (is_broken) RequestExit(kExitTemporary, "its device or process is broken: replace it");
@@ -544,12 +539,8 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
                               {"lease_seconds", absl::StrCat(registered.lease_seconds())}});
     runner_->orders().Registered(
         absl::Seconds(std::clamp(registered.lease_seconds(), 0.1, 3600.0)));
-    if (console_ != nullptr && !registered.binds_workers())
-      RequestExit(kExitBadConfig, "the coordinator is too old for --job: upgrade it");
     shipper_.SetConnected(true);
     hold_.RepeatDeparture();
-    supports_handover_ = registered.supports_handover();
-    if (!registered.supports_handover()) ready_ = true;
     for (const std::string& id : registered.ended_jobs()) DeleteSavedModel(saved_models_, id);
   }
   void OnReady() override { ready_ = true; }
@@ -618,10 +609,9 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
   LinkReports links_;
   std::unique_ptr<Transport> transport_;
   WorkerRdma rdma_;
-  std::string saved_models_;                     // constant once the agent runs
-  std::atomic<bool> supports_handover_ = false;  // of the last coordinator
-  std::atomic<bool> ready_ = false;              // stays true
-  std::unique_ptr<AttachedScript> attached_;     // null without --script-fd
+  std::string saved_models_;                  // constant once the agent runs
+  std::atomic<bool> ready_ = false;           // stays true
+  std::unique_ptr<AttachedScript> attached_;  // null without --script-fd
   std::unique_ptr<WorkerTransfers> transfers_;
   std::unique_ptr<JobRunner> runner_;
   std::unique_ptr<PeerProbe> probe_, placement_probe_;  // a new order ends the last of each

@@ -43,7 +43,6 @@ FileClientOptions WorkerTransfers::ClientFor(const gossipgrad::v1::FileAccess& a
   FileClientOptions client = options_.client;
   client.access = access;
   client.may_continue = std::move(may_continue);
-  client.scratch = options_.job_directories;
   client.warn = [this, access](const absl::Status& why) {
     Assignment job = assignment();
     job.access = access;
@@ -282,18 +281,11 @@ void WorkerTransfers::MarkProgramStart() {
 absl::Status WorkerTransfers::DivideOutput(const OutputDivision& division) {
   Assignment job = assignment();
   if (job.output.empty()) return absl::OkStatus();
-  GG_ASSIGN_OR_RETURN(FileTree own, ListOutput(job));
-  if (division.has_old_members && HasFileEnding(job.output)) {  // They would not gather.
-    if (job.rank > 0 && !own.empty())
-      Warn(job, absl::InvalidArgumentError(job.output +
-                                           " is named like a file, so only rank 0's is uploaded"));
-    return absl::OkStatus();
-  }
+  GG_ASSIGN_OR_RETURN(const FileTree own, ListOutput(job));
   const StartsByFile starts = StartsOfFiles(job, own, division.inherited);
-  GG_ASSIGN_OR_RETURN(const auto lists,
-                      division.gather(ListOfFiles(starts, division.compares_starts)));
+  GG_ASSIGN_OR_RETURN(const auto lists, division.gather(ListOfFiles(starts)));
   std::set<int> owners;
-  for (const auto& [path, rank] : OwnersOfFiles(lists, division.compares_starts)) {
+  for (const auto& [path, rank] : OwnersOfFiles(lists)) {
     if (rank != job.rank && own.contains(path)) job.skipped.insert(path);
     if (rank > 0) owners.insert(rank);
   }

@@ -229,9 +229,7 @@ absl::Status RunDdpOn(const ScriptHost& host, const DdpRequest& request) {
         .scratch = absl::StrCat(root, "/.gossipgrad", is_uploaded ? "" : "/" + assign.job_id()),
         .resume_job = checkpoint.resume_job,
         .root = root,
-        .output = assign.keeps_saved_output() && !ddp.written.has_value()
-                      ? host.transfers->OutputToDeliver()
-                      : "",
+        .output = ddp.written.has_value() ? "" : host.transfers->OutputToDeliver(),
         .written = ddp.written};
   } else if (!checkpoint.folder.empty()) {
     std::error_code ignored;

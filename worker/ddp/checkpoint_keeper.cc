@@ -47,11 +47,10 @@ CheckpointKeeper::CheckpointKeeper(const DdpRequest& job, ProgramFiles::Options 
                                    const AgreedWorld& world, int processes,
                                    std::function<bool()> is_out_of_time)
     : job_(job),
-      judges_together_(uploads_ && world.judges_together),
       first_rank_(world.world.first_rank),
       processes_(processes),
       is_out_of_time_(std::move(is_out_of_time)),
-      rounds_(here_.group.get(), !world.keeps_last_save) {
+      rounds_(here_.group.get()) {
   files.client.may_continue = [this] { return MayContinue(); };
   files.client.yields = [this, yields = files.client.yields] { return !IsStopping() && yields(); };
   files_.emplace(std::move(files));
@@ -86,7 +85,7 @@ absl::Status CheckpointKeeper::Restore() {
     GG_ASSIGN_OR_RETURN(const ProgramFiles::Restored restored,
                         files_->Restore(here_.view.size() == 1));
     const std::string name = NameOf(restored.id);
-    const std::string own = judges_together_ ? absl::StrCat(name, " ", newest) : name;
+    const std::string own = absl::StrCat(name, " ", newest);
     GG_ASSIGN_OR_RETURN(const std::vector<std::string> all,
                         rounds_.Gather(own, [this] { return MayContinue(); }));
     number_ = restored.id.number;
@@ -136,7 +135,7 @@ absl::Status CheckpointKeeper::Start() {
   tallied_ = whole_;
   delivered_ = WithoutOutput(whole_);
   rotation_ = Rotation(here_.rank == 0, restored_);
-  if (judges_together_ && here_.view.size() > 1) replay_.emplace(*files_, here_.rank == 0, whole_);
+  if (uploads_ && here_.view.size() > 1) replay_.emplace(*files_, here_.rank == 0, whole_);
   if (!uploads_) forms_.Learn(whole_, 1);
   if (has_restored_) {
     FileTree on_disk;
@@ -271,22 +270,19 @@ absl::StatusOr<uint32_t> CheckpointKeeper::Tell(uint32_t bits) {
   const absl::Time began = RealClock().Now();
   const auto may_continue = [&]() -> absl::Status {
     Look();
-    if (has_ended_ && rounds_.has_old_members())
-      return absl::AbortedError(
-          "a worker of an older release says nothing after its program's end");
     if (IsStopping() && RealClock().Now() - began > kMemberSilence)
       return absl::DeadlineExceededError("another worker is silent");
     return MayContinue();
   };
   GG_RETURN_IF_ERROR(MayContinue());
-  if (has_ended_ && (rounds_.has_old_members() || (is_out_of_time_() && gave_last_word_)))
+  if (has_ended_ && is_out_of_time_() && gave_last_word_)
     return absl::AbortedError("the other workers cannot confirm the last save");
   const bool is_running = (bits & SaveBits::kRunning) != 0;
   std::string news = rotation_.TakeNews();
   // The other programs may still be about to rename their own files.
   if (replay_.has_value() && (is_running || rounds_since_end_ > 0)) news += replay_->TakeNews();
   std::optional<FileTree> tallied;
-  if (judges_together_ && (is_running ? is_complete_ : rounds_since_end_ == kClosingRounds)) {
+  if (uploads_ && (is_running ? is_complete_ : rounds_since_end_ == kClosingRounds)) {
     tallied = seen_.saved();
     news += TallyToNews(TallyOf(SavedSince(counted_, *tallied), first_rank_, processes_));
   }
@@ -329,7 +325,7 @@ absl::Status CheckpointKeeper::InBackground(const std::function<void()>& task) {
         done.wait_for(absl::ToChronoMilliseconds(kLookInterval)) != std::future_status::ready;
     Look();
     uint32_t any = own_bits_ | (is_busy ? uint32_t{SaveBits::kBusy} : 0);
-    if (status.ok() && !rounds_.has_old_members()) {
+    if (status.ok()) {
       const absl::StatusOr<uint32_t> told = Tell(any);
       status = told.status();
       any = told.value_or(any);
@@ -359,7 +355,7 @@ absl::Status CheckpointKeeper::RunWithOthers() {
         WarnIfNeverSaved();
       continue;
     }
-    if (judges_together_ && rounds_since_end_++ < kClosingRounds) {
+    if (uploads_ && rounds_since_end_++ < kClosingRounds) {
       next_look_ = absl::InfinitePast();
       continue;
     }
@@ -419,7 +415,7 @@ absl::Status CheckpointKeeper::Store(const Listing& listing) {
   if ((any & SaveBits::kIncomplete) == 0) {
     const FileTree written = WithoutOutput(WrittenSince(std::exchange(whole_, saved), saved));
     forms_.Learn(written);
-    const bool is_save = (any & SaveBits::kSaved) != 0 || !judges_together_;
+    const bool is_save = (any & SaveBits::kSaved) != 0 || !uploads_;
     if (!written.empty() || (!owes_upload_ && is_save)) had_part_ = !written.empty();
     Remove(rotated);
     const CheckpointPart part{{++number_, here_.view.number}, here_.rank, here_.view.size()};

@@ -104,7 +104,6 @@ class CheckpointKeeper {
   const DdpRequest& job_;
   const JobView& here_ = job_.membership.here();
   const bool uploads_ = job_.spec.checkpoint.upload;
-  const bool judges_together_;  // Every member keeps a ledger.
   const int first_rank_;
   const int processes_;
   const std::function<bool()> is_out_of_time_;
@@ -135,7 +134,7 @@ class CheckpointKeeper {
   LogWatch logs_;
   SaveForms forms_;
   SaveLedger ledger_;
-  std::optional<DirectoryReplay> replay_;  // With several members that judge together.
+  std::optional<DirectoryReplay> replay_;  // With several members that upload.
   Listing seen_;
   Rotation rotation_;
   FileTree before_last_save_;  // Without logs.

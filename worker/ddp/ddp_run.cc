@@ -20,7 +20,6 @@
 #include "worker/ddp/private_network.h"
 #include "worker/ddp/process_group.h"
 #include "worker/ddp/program_stop.h"
-#include "worker/ddp/relay.h"
 #include "worker/ddp/stall_watch.h"
 #include "worker/elastic/all_gather.h"
 #include "worker/job/job_runner.h"
@@ -93,8 +92,7 @@ class DdpRun {
     result.logged = logged_;
     FillSums(phases_, totals_, {}, result);
     if (host.divide_output && here().group != nullptr) {
-      OutputDivision division = {std::bind_front(&DdpRun::GatherAtEnd, this), has_old_members_,
-                                 judges_together_};
+      OutputDivision division = {std::bind_front(&DdpRun::GatherAtEnd, this)};
       if (keeper_.has_value()) division.inherited = keeper_->InheritedFiles();
       const absl::Status divided = host.divide_output(division);
       if (!divided.ok()) SalvageOutput(host);
@@ -188,14 +186,10 @@ class DdpRun {
       GG_RETURN_IF_ERROR(CheckPrivateNetwork(agreed.hosts));
     ScriptWorld& world = agreed.world;
     ranks_ = agreed.ranks;
-    has_old_members_ = !agreed.keeps_last_save;
-    judges_together_ = agreed.judges_together;
-    if (host.checkpoints.has_value() && (agreed.keeps_last_save || job_.spec.checkpoint.upload))
+    if (host.checkpoints.has_value())
       keeper_.emplace(job_, *host.checkpoints, agreed, host.processes,
                       [&host] { return IsTimeToDeliver(host); });
-    if (here().group != nullptr && agreed.checks_ports && !host.has_own_group)
-      GG_RETURN_IF_ERROR(CheckPorts(host));
-    if (here().group != nullptr) relay_.emplace(*here().group, *parts_.clock);
+    if (here().group != nullptr && !host.has_own_group) GG_RETURN_IF_ERROR(CheckPorts(host));
     if (keeper_.has_value()) GG_RETURN_IF_ERROR(Restore());
     if (host.on_start) host.on_start();
     ReportPrepared();
@@ -238,29 +232,32 @@ class DdpRun {
   }
 
   absl::Status Serve(const DdpHost& host) {
-    GG_RETURN_IF_ERROR(script_->Greet({{"ddp", true},
-                                       {"reports", true},
-                                       {"lanes", true},
-                                       {"traits", job_.spec.script.mismatch != "ignore"}}));
+    GG_RETURN_IF_ERROR(
+        script_->Greet({{"ddp", true}, {"traits", job_.spec.script.mismatch != "ignore"}}));
     for (;;) {
       GG_ASSIGN_OR_RETURN(ScriptFrame request, script_->NextFrame());
+      if (request.keys["version"] != kScriptProtocolVersion) return RefusePackage();
       for (const std::string& warning : script_->TakeWarnings())
         ReportIncident(job_, IncidentKind::kScript, warning);
       if (request.op == "finish") return absl::OkStatus();
       ScriptFrame answer{"ok", {{"rank", here().rank}}};
-      if (const absl::StatusOr<int> descriptor = Handle(host, request, answer.keys);
-          descriptor.ok()) {
-        GG_RETURN_IF_ERROR(script_->Answer(answer, *descriptor));
-      } else {
+      if (const absl::Status handled = Handle(host, request, answer.keys); !handled.ok()) {
         GG_RETURN_IF_ERROR(Supervise());
-        GG_RETURN_IF_ERROR(script_->Answer(AloneAnswer(descriptor.status().message())));
+        answer = AloneAnswer(handled.message());
       }
+      GG_RETURN_IF_ERROR(script_->Answer(answer));
     }
   }
 
-  // Returns the file descriptor that goes with the answer, or -1.
-  absl::StatusOr<int> Handle(const DdpHost& host, const ScriptFrame& request,
-                             nlohmann::json& answer) {
+  // The other machines may have the right package, so the job may move. Its save is not to blame.
+  absl::Status RefusePackage() {
+    absl::Status why =
+        ProtocolViolation(absl::StrCat("it does not speak version ", kScriptProtocolVersion));
+    if (job_.orders.stop().ok()) Report(why, FailureCause::kProgram, FailurePhase::kStarting);
+    return why;
+  }
+
+  absl::Status Handle(const DdpHost& host, const ScriptFrame& request, nlohmann::json& answer) {
     if (request.op == "next") {
       if (!has_stepped_ && host.written.has_value())
         host.written->MarkFirstStep(AgeOf(request.keys));
@@ -277,16 +274,10 @@ class DdpRun {
       GG_RETURN_IF_ERROR(Listen(SecondsIn(request.keys, "deadline")));
       answer["address"] = lanes_->address();
       answer["encrypted"] = host.has_tls && !MayUseRdma();
-    } else if (request.op == "map" && relay_.has_value()) {
-      return relay_->Map(CountIn(request.keys, "bytes"));
-    } else if (request.op == "relay" && relay_.has_value()) {
-      GG_RETURN_IF_ERROR(
-          Relay(CountIn(request.keys, "bytes"), SecondsIn(request.keys, "deadline")));
     } else {
-      return absl::FailedPreconditionError(
-          "gg-worker and the Python package are of different releases: install the same one");
+      return ProtocolViolation(absl::StrCat("a DDP program has no request `", request.op, "`"));
     }
-    return -1;
+    return absl::OkStatus();
   }
 
   absl::Status Listen(absl::Duration timeout) {
@@ -309,19 +300,6 @@ class DdpRun {
     };
     return job_.spec.workers.transport != "grpc" && parts_.transports.rdma != nullptr &&
            std::ranges::count_if(here().view.members, has_rdma) > 1;
-  }
-
-  absl::Status Relay(uint64_t bytes, absl::Duration timeout) {
-    const auto may_continue = [this] {
-      const bool is_in_vain = keeper_.has_value() && keeper_->HasFailedMember();
-      return is_in_vain ? absl::UnavailableError("another machine's program has ended")
-                        : Supervise();
-    };
-    GG_RETURN_IF_ERROR(relay_->AllToAll(bytes, timeout, may_continue));
-    for (Rank peer = 0; peer < here().view.size(); ++peer) {
-      if (peer != here().rank) CountMessages(TransportTo(peer), 1, bytes);
-    }
-    return absl::OkStatus();
   }
 
   // A member receives as much as it sends.
@@ -451,7 +429,6 @@ class DdpRun {
 
   const DdpRequest& job_;
   const JobParts& parts_ = job_.parts;
-  std::optional<DdpRelay> relay_;     // None in a job of one worker.
   std::unique_ptr<LaneRelay> lanes_;  // Null until the program asks for it.
   uint64_t lane_generation_ = 0;
   std::optional<CheckpointKeeper> keeper_;
@@ -460,8 +437,6 @@ class DdpRun {
   std::optional<ScriptSession> script_;     // It uses the three above.
   const ScriptProcess* process_ = nullptr;  // That of script_.
   int ranks_ = 0;
-  bool has_old_members_ = false;
-  bool judges_together_ = false;
   bool has_failed_ = false;
   bool has_stepped_ = false;
   bool has_reported_origin_ = false;

@@ -25,8 +25,6 @@ using GatherTexts = std::function<absl::StatusOr<std::vector<std::string>>(std::
 
 struct OutputDivision {
   GatherTexts gather;
-  bool has_old_members = false;  // As in SaveRounds.
-  bool compares_starts = false;  // All members say in which start they have written each file.
   std::set<std::filesystem::path> inherited = {};  // These are copies of restored files.
 };
 

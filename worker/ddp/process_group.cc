@@ -29,11 +29,8 @@ absl::StatusOr<AgreedWorld> AgreeOnWorld(const JobView& here, const std::string&
                                          int processes, absl::Duration timeout,
                                          absl::FunctionRef<absl::Status()> may_continue) {
   GG_ASSIGN_OR_RETURN(const int port, FreeLoopbackPort());
-  // The sign announces the port check. Workers of 0.3.0 skip it, but would refuse a fourth word.
-  // Likewise, the zero announces that the member keeps the program's last save, and a second
-  // zero that it judges saves together with the others.
   const int own_processes = processes;
-  std::vector<std::string> all = {absl::StrCat("+00", processes, " ", port, " ", host)};
+  std::vector<std::string> all = {absl::StrCat(processes, " ", port, " ", host)};
   if (here.group != nullptr) {
     GG_ASSIGN_OR_RETURN(all, AllGather(*here.group, RealClock(), trade_steps::kWorldAgreement,
                                        all.front(), timeout, may_continue));
@@ -64,13 +61,7 @@ absl::StatusOr<AgreedWorld> AgreeOnWorld(const JobView& here, const std::string&
       absl::StrCat(all.size(), " ", here.rank, " ", own_processes, " ", size, " ",
                    variables["MASTER_ADDR"], " ", variables["MASTER_PORT"]);
   world.interface = InterfaceOfHost(host);
-  const auto all_announce = [&](const char* mark) {
-    return std::ranges::all_of(all,
-                               [&](const std::string& words) { return words.starts_with(mark); });
-  };
-  return AgreedWorld{
-      std::move(world), all_announce("+"), all_announce("+0"), all_announce("+00"), size,
-      std::move(hosts)};
+  return AgreedWorld{std::move(world), size, std::move(hosts)};
 }
 
 }  // namespace gg

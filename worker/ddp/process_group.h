@@ -16,9 +16,6 @@ namespace gg {
 
 struct AgreedWorld {
   ScriptWorld world;
-  bool checks_ports = false;            // All members know port_check.h.
-  bool keeps_last_save = false;         // All members know save_rounds.h.
-  bool judges_together = false;         // All members know save_ledger.h and directory_replay.h.
   int ranks = 0;                        // The processes of all members.
   std::vector<std::string> hosts = {};  // Where torch reaches each member, by rank.
 };

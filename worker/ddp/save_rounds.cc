@@ -8,26 +8,6 @@
 #include "worker/transport/trade_steps.h"
 
 namespace gg {
-namespace {
-
-constexpr char kOldSaving[] = "saving";
-constexpr char kOldChanged[] = "changed";
-
-std::string OldWordOf(uint32_t bits) {
-  if ((bits & SaveBits::kIncomplete) != 0) return kOldSaving;
-  return (bits & SaveBits::kChanged) != 0 ? kOldChanged : "";
-}
-
-uint32_t BitsOfWord(const std::string& word) {
-  uint32_t bits = 0;
-  if (absl::SimpleAtoi(word.substr(0, word.find(' ')), &bits)) return bits;
-  bits = SaveBits::kRunning | SaveBits::kChangedElsewhere;
-  if (word == kOldSaving) bits |= SaveBits::kIncomplete;
-  if (word == kOldChanged) bits |= SaveBits::kChanged;
-  return bits;
-}
-
-}  // namespace
 
 absl::StatusOr<std::vector<std::string>> SaveRounds::Gather(std::string own,
                                                             MayContinue may_continue) {
@@ -40,13 +20,17 @@ absl::StatusOr<std::vector<std::string>> SaveRounds::Gather(std::string own,
 
 absl::StatusOr<SaveRounds::Round> SaveRounds::Combine(uint32_t own, const std::string& news,
                                                       MayContinue may_continue) {
-  GG_ASSIGN_OR_RETURN(
-      const std::vector<std::string> words,
-      Gather(has_old_members_ ? OldWordOf(own) : absl::StrCat(own, " ", news), may_continue));
+  GG_ASSIGN_OR_RETURN(const std::vector<std::string> words,
+                      Gather(absl::StrCat(own, " ", news), may_continue));
   Round round;
   for (const std::string& word : words) {
-    round.bits |= BitsOfWord(word);
-    if (!has_old_members_) round.news.push_back(word.substr(word.find(' ') + 1));
+    const size_t space = word.find(' ');
+    uint32_t bits = 0;
+    if (!absl::SimpleAtoi(word.substr(0, space), &bits))
+      return absl::DataLossError(
+          absl::StrCat("rank ", round.news.size(), " sent no state of its files"));
+    round.bits |= bits;
+    round.news.push_back(word.substr(space + 1));
   }
   return round;
 }

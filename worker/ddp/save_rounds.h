@@ -40,25 +40,20 @@ class SaveRounds {
  public:
   using MayContinue = absl::FunctionRef<absl::Status()>;
 
-  // `group` outlives this, and is null in a job of one worker. `has_old_members`: some are of release
-  // 0.4, which tells only the first two bits, and only while its program runs.
-  SaveRounds(PeerGroup* group, bool has_old_members)
-      : group_(group), has_old_members_(has_old_members) {}
-
-  bool has_old_members() const { return has_old_members_; }
+  // `group` outlives this, and is null in a job of one worker.
+  explicit SaveRounds(PeerGroup* group) : group_(group) {}
 
   // Every member must make the same calls. They wait until a member is lost or `may_continue` fails.
   absl::StatusOr<std::vector<std::string>> Gather(std::string own, MayContinue may_continue);
   struct Round {
     uint32_t bits = 0;
-    std::vector<std::string> news;  // By rank; none if there are old members.
+    std::vector<std::string> news;  // By rank.
   };
-  // News are pieces that begin with a sign and end with a zero byte. A reader skips unknown signs.
+  // News are pieces that begin with a sign and end with a zero byte. Each reader takes its own.
   absl::StatusOr<Round> Combine(uint32_t own, const std::string& news, MayContinue may_continue);
 
  private:
   PeerGroup* const group_;
-  const bool has_old_members_;
   uint64_t passes_ = 0;
 };
 

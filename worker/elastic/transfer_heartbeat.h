@@ -4,8 +4,8 @@
 // behind another's slow link does not take that for silence (PeerGroup::ViewSilence).
 //
 // Heartbeats are empty, numbered messages. Each member sends each number once to both neighbours on
-// the ring: one direction may be queued behind the transfer itself. A worker of an earlier release
-// passes none on. It owns a thread and runs in real time. Thread-safety: thread-safe.
+// the ring: one direction may be queued behind the transfer itself.
+// It owns a thread and runs in real time. Thread-safety: thread-safe.
 #ifndef GOSSIPGRAD_WORKER_ELASTIC_TRANSFER_HEARTBEAT_H_
 #define GOSSIPGRAD_WORKER_ELASTIC_TRANSFER_HEARTBEAT_H_
 

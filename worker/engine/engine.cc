@@ -5,9 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/first_names.h"
-#include "core/rng.h"
 #include "core/spec/model_needs.h"
-#include "core/spec/target_scaling.h"
 #include "core/status.h"
 #include "kernels/host_view.h"
 #include "model/onnx/metadata.h"
@@ -26,17 +24,6 @@ namespace gg {
 namespace {
 
 constexpr size_t kMaxTensorsNamed = 10;
-
-// Whether a worker of release 0.1.0 would read the same files and silently train on other inputs.
-bool NeedsTransforms(const DataSpec& data) {
-  return data.transform != TransformSpec() || data.mean.size() > 1 || data.stddev.size() > 1 ||
-         data.exchange == "epoch";
-}
-
-// Whether a worker of release 0.5.0 would train on other targets, or report on other samples.
-bool NeedsResults(const JobSpec& spec) {
-  return ScalesTargets(spec.data) || spec.train.keep_best;
-}
 
 absl::Status CheckClassOrder(const ReplicaCopy& stored, const Dataset& data) {
   GG_ASSIGN_OR_RETURN(const model::Interface interface, model::InterfaceIn(stored.metadata));
@@ -115,9 +102,7 @@ absl::Status Engine::Build() {
   if (!spec_.exchange.proportional_batches) file_.graph = nullptr;
   GG_ASSIGN_OR_RETURN(const HostView weights, HostView::Of(device(), stream(), arena().weights()));
   facts_ = {.data = data_.fingerprint,
-            .model = ModelFingerprint(arena(), weights.values(), spec_.model) ^
-                     (NeedsTransforms(spec_.data) ? StableHash("transforms") : 0) ^
-                     (NeedsResults(spec_) ? StableHash("results") : 0),
+            .model = ModelFingerprint(arena(), weights.values(), spec_.model),
             .model_file = file_.checksum};
   return absl::OkStatus();
 }

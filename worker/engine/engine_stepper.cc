@@ -297,7 +297,6 @@ class EngineStepper final : public Stepper {
                       .rank = view_.rank,
                       .load = load_};
     options.memory_bytes = ShardMemoryBytes(spec.data);
-    options.contiguous_shards = view_.contiguous_shards;
     options.source.allocate =
         [&device = *parts_.device](size_t floats) -> absl::StatusOr<std::shared_ptr<float[]>> {
       GG_ASSIGN_OR_RETURN(const std::shared_ptr<Buffer> buffer,

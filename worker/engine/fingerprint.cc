@@ -15,9 +15,7 @@ uint64_t ModelFingerprint(const ParamArena& arena, ConstFlat weights, const Mode
     }
   }
   hash.AddNumber(weights.size()).AddValues(weights);
-  const ModelSpec usual;
-  if (model.loss != usual.loss || model.label_smoothing != usual.label_smoothing)
-    hash.AddText(model.loss).AddBytes(ObjectBytes(model.label_smoothing));
+  hash.AddText(model.loss).AddBytes(ObjectBytes(model.label_smoothing));
   return hash.value();
 }
 

@@ -13,8 +13,7 @@
 
 namespace gg {
 
-// Names, shapes and places of all tensors, their weights, which the host can read, and a loss other than the default: a worker of a build that
-// does not know the field trains with the default.
+// Names, shapes and places of all tensors, their weights, which the host can read, and the loss.
 uint64_t ModelFingerprint(const ParamArena& arena, ConstFlat weights, const ModelSpec& model);
 
 }  // namespace gg

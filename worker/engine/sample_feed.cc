@@ -31,8 +31,7 @@ absl::Status SampleFeed::MakeWhole(uint64_t epoch) {
   const Dataset& data = *options_.data;
   const Rank rank = options_.source.rank;
   // The order of a single shard decides nothing: every epoch shuffles it.
-  const bool in_order =
-      options_.turn == 0 && (options_.contiguous_shards || options_.batches.size() == 1);
+  const bool in_order = options_.turn == 0 && options_.batches.size() == 1;
   std::vector<SampleId> samples =
       in_order ? IdsIn(ProportionalShard(data.size(), options_.batches, rank))
                : Deal(IdsIn({0, data.size()}), weights(), rank,

@@ -39,8 +39,7 @@ struct SampleFeedOptions {
   BatchSourceOptions source;  // batch size, steps of a whole epoch, rank, seed, ...
   SampleRingOptions ring;
   uint64_t memory_bytes = ShardStore::kNoBudget;  // for the records of the shard
-  bool contiguous_shards = false;   // the run begins with ranges in the order of the files
-  PeerGroup* ring_group = nullptr;  // null: samples do not travel
+  PeerGroup* ring_group = nullptr;                // null: samples do not travel
   Clock* clock = nullptr;
   MetricSink* metrics = nullptr;
   SampleWitness* witness = nullptr;  // is told what is dealt; may be null

@@ -35,13 +35,7 @@ void JobOrders::Begin(const gossipgrad::v1::Begin& begin) {
   MutexLock lock(&monitor_.mu);
   if (!job_.has_value() || job_->id != begin.job_id() || job_->view != begin.view()) return;
   job_->begun = true;
-  job_->contiguous_shards = begin.contiguous_shards();
   NotifyLocked();
-}
-
-bool JobOrders::contiguous_shards() const {
-  MutexLock lock(&monitor_.mu);
-  return job_.has_value() && job_->contiguous_shards;
 }
 
 void JobOrders::NewView(const gossipgrad::v1::NewView& order) {

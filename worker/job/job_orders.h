@@ -81,8 +81,6 @@ class JobOrders {
   absl::Status MayWaitForMembers(absl::Duration timeout) const;
   // Waits until all members are prepared, or have changed already, or the job is to stop.
   absl::Status WaitForBegin(absl::Duration timeout);
-  // Whether Begin has said that the first shards are ranges of the files, as an older member has them.
-  bool contiguous_shards() const;
   // The newest view that has not been taken yet. Waits for `patience`, but while the coordinator is away, or has just come back and
   // waits for the others, it cannot know who is left: for longer then. Errors as above.
   // `ask`, where there is one, runs when a coordinator that is there has said nothing in that time; it gets as long once more.
@@ -109,7 +107,6 @@ class JobOrders {
     uint64_t view = 0;  // the newest that was ordered
     int members = 0;    // of that view
     bool begun = false;
-    bool contiguous_shards = false;
     bool writes_model = false;                         // having finished
     bool released = false;                             // nobody needs this worker's links any more
     std::optional<gossipgrad::v1::NewView> next_view;  // ordered, not taken yet

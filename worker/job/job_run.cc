@@ -171,7 +171,7 @@ JobRun::Next JobRun::Start() {
   if (spec_.exchange.proportional_batches && here().group != nullptr) {
     if (absl::Status agreed = UseProportionalBatches(); !agreed.ok())
       return AfterBrokenTalk(std::move(agreed));
-  } else if (orders_.contiguous_shards() || *has_sites) {
+  } else if (*has_sites) {
     GG_RETURN_IF_ERROR(MakeTrainer());
   }
   JobRecovery::Resumed resumed = recovery_->ResumeSavedModel(announced);
@@ -504,7 +504,6 @@ absl::Status JobRun::MakeTrainer(std::vector<int64_t> batches, std::optional<Sta
                .metrics = parts_.metrics,
                .reporter = here().reporter.get(),
                .witness = here().samples.get(),
-               .contiguous_shards = orders_.contiguous_shards(),
                .standing = std::move(standing),
                .number = here().view.number,
                .tuning = tuning_},
@@ -557,7 +556,6 @@ void JobRun::ReportPrepared(const View& view) {
   gossipgrad::v1::Prepared& prepared = *message.mutable_prepared();
   prepared.set_job_id(job_id_);
   prepared.set_view(view.number);
-  prepared.set_shuffles_first_shards(true);
   prepared.set_data_fingerprint(facts.data);
   prepared.set_model_fingerprint(facts.model);
   prepared.set_model_file_checksum(facts.model_file);

@@ -13,8 +13,9 @@
 namespace gg {
 
 FailureCause FailureCauseOf(const absl::Status& why) {
-  return CauseOfCode(why.code(), absl::IsInternal(why) && !IsDiverged(why),
-                     HasCause(why, ErrorCause::kScript));
+  if (HasCause(why, ErrorCause::kScript)) return FailureCause::kProgram;
+  if (absl::IsInternal(why) && !IsDiverged(why)) return FailureCause::kWorker;
+  return CauseOfCode(why.code());
 }
 
 void ReportFailure(const JobParts& parts, const std::string& job_id, uint64_t view,
@@ -27,8 +28,6 @@ void ReportFailure(const JobParts& parts, const std::string& job_id, uint64_t vi
   failed.set_code(static_cast<int>(why.code()));
   failed.set_cause(static_cast<uint32_t>(cause));
   failed.set_phase(static_cast<uint32_t>(phase));
-  failed.set_worker_fault(cause == FailureCause::kWorker);
-  failed.set_script_fault(HasCause(why, ErrorCause::kScript));
   failed.set_message(ValidUtf8(why.message()));  // may name a file
   parts.send(std::move(message));
 }

@@ -64,7 +64,6 @@ struct ViewContext {
   MetricSink* metrics = nullptr;
   Reporter* reporter = nullptr;
   SampleWitness* witness = nullptr;  // may be null
-  bool contiguous_shards = false;    // the first shards are ranges in the order of the files
   // What the rendezvous of this view has found. Empty: the run begins.
   std::optional<Standing> standing = std::nullopt;
   uint64_t number = 0;         // of the view

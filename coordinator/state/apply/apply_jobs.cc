@@ -211,7 +211,6 @@ void JobApplier::operator()(const event::JobAdvanced& e) const {
   const bool trains_again = Trains(std::exchange(job->state, e.state));
   if (e.state == JobState::kRunning) {
     if (!trains_again) job->training = job->changed.running = e.time;
-    job->contiguous_shards = e.contiguous_shards;
     job->counts_steps = e.counts_steps;
     job->counts_rounds = e.counts_rounds;
     if (job->spec.runs_script()) job->progress.total_epochs = e.script_epochs;

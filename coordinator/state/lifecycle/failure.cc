@@ -170,20 +170,14 @@ Decision JudgeFailure(const ClusterState& state, const Job& job, const Complaint
   return decision;
 }
 
-// Workers of release 0.5 send only a code and two flags. Theirs is kUnknown after a step.
-Complaint ComplaintOf(const Job& job, Rank rank, const input::WorkerFailed& in, absl::Time now) {
-  FailureCause cause = CauseOfCode(in.code, in.worker_fault, in.script_fault);
-  if (job.spec.script.ddp) cause = CauseOfProgramEnd(cause, in.message);
-  const bool has_stepped = job.members[rank].progress.step > 0 ||
-                           (in.code == absl::StatusCode::kUnknown && job.is_first_start());
-  return {
-      .rank = rank,
-      .time = now,
-      .code = in.code,
-      .message = absl::StrCat(absl::StatusCodeToString(in.code), ": ", in.message),
-      .cause = in.cause.value_or(cause),
-      .phase = in.phase.value_or(has_stepped ? FailurePhase::kTraining : FailurePhase::kStarting),
-      .traceback = in.traceback};
+Complaint ComplaintOf(Rank rank, const input::WorkerFailed& in, absl::Time now) {
+  return {.rank = rank,
+          .time = now,
+          .code = in.code,
+          .message = absl::StrCat(absl::StatusCodeToString(in.code), ": ", in.message),
+          .cause = in.cause,
+          .phase = in.phase,
+          .traceback = in.traceback};
 }
 
 // Returns whether the loss of a machine may yet explain this failure of a DDP job.
@@ -199,7 +193,7 @@ Decision OnFailed(const ClusterState& state, const Job& job, Rank rank,
                   const input::WorkerFailed& in, absl::Time now) {
   const JobMember& member = job.members[rank];
   const bool has_finished = member.finished.has_value();
-  const Complaint failure = ComplaintOf(job, rank, in, now);
+  const Complaint failure = ComplaintOf(rank, in, now);
   if (!has_finished && MayBeExplained(job, failure)) return Complain(job, failure);
   Decision decision =
       has_finished ? OnModelRefused(job, rank, in, now) : JudgeFailure(state, job, failure, now);

@@ -154,7 +154,7 @@ Decision OnPrepared(const ClusterState& state, const Job& job, Rank rank,
   decision.events.push_back(event::MemberPrepared{job.id, rank, in.report, in.about.view});
   if (Trains(job.state) && in.report.training > 0 && in.report.training > TrainingOf(job)) {
     decision.events.emplace_back(event::JobAdvanced{job.id, now, JobState::kRunning,
-                                                    job.contiguous_shards, EpochsOf(in.report),
+                                                    EpochsOf(in.report),
                                                     /*counts_steps=*/false, in.report.rounds});
   }
   const bool begins =
@@ -192,10 +192,7 @@ Decision OnPrepared(const ClusterState& state, const Job& job, Rank rank,
             ""},
            &decision);
   }
-  const bool contiguous =
-      std::any_of(prepared.members.begin(), prepared.members.end(),
-                  [](const JobMember& member) { return !member.prepared->shuffles_first_shards; });
-  event::JobAdvanced running = {job.id, now, JobState::kRunning, contiguous};
+  event::JobAdvanced running = {job.id, now, JobState::kRunning};
   if (job.spec.runs_script()) {
     running.script_epochs = EpochsOf(in.report);
     running.counts_steps = in.report.data_fingerprint == 0;
@@ -203,7 +200,7 @@ Decision OnPrepared(const ClusterState& state, const Job& job, Rank rank,
   }
   decision.events.emplace_back(std::move(running));
   for (const JobMember& member : job.members) {
-    Tell(state, member.worker.worker_id, command::Begin{job.id, job.view, contiguous}, &decision);
+    Tell(state, member.worker.worker_id, command::Begin{job.id, job.view}, &decision);
   }
   decision.log.push_back(
       absl::StrCat(Describe(job), " RUNNING on ", CountWorkers(job.members.size())));

@@ -191,16 +191,15 @@ void ComeBack(const ClusterState& state, const Job& job, const input::WorkerRegi
   const bool knows = in.job_id == job.id && in.view >= job.first_view;
   if (job.state == JobState::kStarting) {
     if (!knows || in.view > job.view)
-      tell(command::Assign{job.id, WorkerSpecs(job, job.members.size()).For(in.info),
-                           job.shared.view, rank, /*joins=*/false, job.is_first_start(),
-                           job.restarts});
+      tell(command::Assign{job.id, SpecForWorkers(job, job.members.size()), job.shared.view, rank,
+                           /*joins=*/false, job.is_first_start(), job.restarts});
   } else if (!knows) {
     // What it has to say of its job, that it is done or has failed, may still be on its way.
     joined->due = now + state.options.lease;
   } else if (rank >= 0 && in.view < job.view) {
     tell(command::NewView{job.id, job.shared.view, rank, /*renew_model=*/false, job.shared.tuning});
   } else if (rank >= 0 && in.view == job.view && job.members[rank].progress.step == 0) {
-    tell(command::Begin{job.id, job.view, job.contiguous_shards});
+    tell(command::Begin{job.id, job.view});
   }
 }
 

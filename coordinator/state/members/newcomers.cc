@@ -213,11 +213,11 @@ Decision Invite(const ClusterState& state, const Job& job, std::vector<const Wor
   Decision decision;
   if (workers.empty()) return decision;
   decision.job_id = job.id;
-  const WorkerSpecs specs(job, job.members.size() + job.newcomers.size() + workers.size());
+  const auto spec = SpecForWorkers(job, job.members.size() + job.newcomers.size() + workers.size());
   std::vector<std::string> names;
   for (const Worker* const worker : workers) {
     decision.events.emplace_back(event::NewcomerAssigned{job.id, worker->info, now});
-    command::Assign assign{job.id, specs.For(worker->info), job.shared.view, -1, /*joins=*/true};
+    command::Assign assign{job.id, spec, job.shared.view, -1, /*joins=*/true};
     assign.set_up_results = SetUpResults(job);
     Tell(state, worker->info.worker_id, std::move(assign), &decision);
     names.push_back(Introduce(worker->info));

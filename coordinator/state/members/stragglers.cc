@@ -40,7 +40,6 @@ double Whole(const ProgressReport& report) {
 struct SortedPaces {
   std::vector<double> own, whole, typical;  // the positive ones
   std::vector<absl::Time> witness_after, witness_until;
-  std::string why_waited_for;
 };
 
 // The median of `sorted` without a member's `own` value; 0 = there are no others. Between two
@@ -88,17 +87,6 @@ std::string DescribeStraggler(const Job& job, Rank rank, const Slowness& slow) {
       slow.factor, slow.seconds, slow.others);
 }
 
-// "" unless the job would leave lock step, and cannot.
-std::string WhyItIsWaitedFor(const Job& job) {
-  if (!MayStopWaiting(job.spec) || job.spec.workers.stragglers == "evict") return "";
-  for (const JobMember& member : job.members) {
-    if (member.worker.takes_tuning) continue;
-    return absl::StrCat("; the others wait for it until worker ", member.worker.worker_id,
-                        " is upgraded");
-  }
-  return "";
-}
-
 SortedPaces SortPaces(const Job& job) {
   SortedPaces all;
   for (const Rank rank : Remaining(job, -1)) {
@@ -116,7 +104,6 @@ SortedPaces SortPaces(const Job& job) {
   for (auto* const values : {&all.own, &all.whole, &all.typical}) std::ranges::sort(*values);
   for (auto* const times : {&all.witness_after, &all.witness_until})
     std::sort(times->begin(), times->end());
-  all.why_waited_for = WhyItIsWaitedFor(job);
   return all;
 }
 
@@ -147,7 +134,7 @@ Slowness Measure(const Job& job, Rank rank, const SortedPaces& all) {
 Decision JudgeMember(const Job& job, Rank rank, const SortedPaces& all, absl::Time now,
                      std::vector<Leaver>* evicted) {
   const JobMember& member = job.members[rank];
-  if (member.worker.takes_tuning && member.progress.measured_steps == 0) return {};  // start-up
+  if (member.progress.measured_steps == 0) return {};  // start-up
   const bool named = !member.slow_cause.empty();
   const bool persistent = named && now >= member.slow_since + kPatience;
   const Slowness lately =
@@ -166,8 +153,7 @@ Decision JudgeMember(const Job& job, Rank rank, const SortedPaces& all, absl::Ti
   const bool is_news = !named || (member.slow_cause == "network" && slow.cause != "network");
   if (!slow.cause.empty() && is_news) {
     decision.events.emplace_back(event::MemberPaced{job.id, rank, since, slow.cause, true, now});
-    tell(true, "Straggler",
-         DescribeStraggler(job, rank, Measure(job, rank, all)) + all.why_waited_for);
+    tell(true, "Straggler", DescribeStraggler(job, rank, Measure(job, rank, all)));
   } else if (named && lately.cause.empty() && HasRecovered(member.pace) &&
              now >= member.pace.named_at + kMinNamedTime) {
     decision.events.emplace_back(event::MemberPaced{job.id, rank, since, ""});

@@ -30,8 +30,7 @@ CheckpointId NewestOf(const Job& job) {
 }
 
 CheckpointId HeldBy(const Worker& worker, const Job& job) {
-  // An earlier release cannot be asked.
-  return worker.info.takes_files ? IdOf(SearchOf(worker, job).found.value_or("")) : NewestOf(job);
+  return IdOf(SearchOf(worker, job).found.value_or(""));
 }
 
 struct UploadedCopy {
@@ -65,7 +64,7 @@ std::string AwaitHolder(const ClusterState& state, const Job& job, CheckpointId 
       held >= copy.id ? newest.time - copy.begun : absl::InfiniteDuration();
   if (waited >= at_stake) return "";
   for (const auto& [id, worker] : state.workers) {
-    if (worker.info.takes_files && !worker.job_id.empty() && !state.drained.contains(id) &&
+    if (!worker.job_id.empty() && !state.drained.contains(id) &&
         HeldBy(worker, job) >= NewestOf(job))
       return absl::StrCat("waiting for worker ", id, ", which has ", newest.name, " and is busy");
   }
@@ -100,7 +99,6 @@ HolderSearch SeekHolders(const ClusterState& state, const Job& job,
   const Worker* fetcher = nullptr;
   for (const Worker* const worker : idle) {
     held = std::max(held, HeldBy(*worker, job));
-    if (!worker->info.takes_files) continue;
     const CheckpointSearch search = SearchOf(*worker, job);
     const absl::Time asked = search.asked == absl::InfinitePast() ? now : search.first_asked;
     since = std::min(since, asked);
@@ -132,7 +130,7 @@ HolderSearch SeekHolders(const ClusterState& state, const Job& job,
     const bool is_due =
         now >= search.asked + kSearchInterval + CrowdAllowance(state.workers.size()) ||
         (fetches && !search.fetches);
-    if (!is_due || !worker.info.takes_files || !MayRun(worker.info, job.spec)) continue;
+    if (!is_due || !MayRun(worker.info, job.spec)) continue;
     if (search.asked == absl::InfinitePast()) search.first_asked = std::max(now, job.waits_since);
     search.asked = now;
     search.fetches |= fetches;

@@ -21,7 +21,6 @@
 #include "coordinator/state/scheduling/reachability.h"
 #include "coordinator/state/scheduling/view_fit.h"
 #include "core/first_names.h"
-#include "core/spec/exchange/algorithms.h"
 
 namespace gg {
 namespace {
@@ -128,7 +127,7 @@ bool HasWaitingJob(const ClusterState& state) {
 // What keeps workers for waiting jobs.
 struct Claims {
   // CountByTransport, by what waiting jobs need of a worker.
-  using Key = std::tuple<bool, bool, bool, bool, bool, std::string>;
+  using Key = std::tuple<bool, bool, std::string>;
   std::map<Key, std::map<std::string, size_t>> registered;
   std::set<std::string> with_bound_workers;  // names of jobs
   bool settled = false;  // until then more workers may come for a job than are there now
@@ -145,11 +144,7 @@ struct Claims {
     }
   }
   Key Needs(const Job& job) const {
-    return {job.spec.runs_script(),
-            NeedsTuningWorkers(job.spec),
-            NeedsFiles(job.spec),
-            NeedsSetup(job.spec),
-            job.spec.workers.dedicated,
+    return {job.spec.runs_script(), job.spec.workers.dedicated,
             with_bound_workers.contains(job.spec.name) ? job.spec.name : ""};
   }
   const std::map<std::string, size_t>& RegisteredFor(const Job& job) const {
@@ -169,8 +164,7 @@ struct Claims {
 
 // Of the registered workers, counted once for all waiting jobs.
 struct Census {
-  size_t busy = 0, run_scripts = 0, old = 0, without_signs = 0, without_files = 0,
-         without_setup = 0;
+  size_t busy = 0, run_scripts = 0;
   size_t bound = 0;                  // to one job
   size_t busy_in_pool = 0;           // busy, and not bound
   bool lacks_launcher_rank = false;  // among the idle ones
@@ -184,10 +178,6 @@ struct Census {
       busy_in_pool += !worker.job_id.empty() && worker.info.bound_job.empty() ? 1 : 0;
       busy += worker.job_id.empty() ? 0 : 1;
       run_scripts += worker.info.runs_scripts ? 1 : 0;
-      old += worker.info.takes_tuning ? 0 : 1;
-      without_signs += worker.info.takes_signs ? 0 : 1;
-      without_files += worker.info.takes_files ? 0 : 1;
-      without_setup += worker.info.takes_setup ? 0 : 1;
       if (!worker.saved_jobs.empty()) with_saved_models.push_back(&worker);
     }
     OrderByLauncherRank(&idle);
@@ -244,13 +234,12 @@ Decision Start(const ClusterState& state, const Job& job, const Group& idle, abs
     return EndJob(state, job, ending, now);
   }
   assigned.shared = ShareView(assigned.view, members, {});
-  const WorkerSpecs specs(job, size);
+  const auto spec = SpecForWorkers(job, size);
   for (size_t rank = 0; rank < size; ++rank) {
     decision.commands.push_back(
         {idle[rank]->session, idle[rank]->info.worker_id,
-         command::Assign{job.id, specs.For(idle[rank]->info), assigned.shared.view,
-                         static_cast<Rank>(rank), /*joins=*/false, job.is_first_start(),
-                         job.restarts,
+         command::Assign{job.id, spec, assigned.shared.view, static_cast<Rank>(rank),
+                         /*joins=*/false, job.is_first_start(), job.restarts,
                          job.checkpoints.empty() ? "" : job.checkpoints.back().name}});
   }
   std::string without_rdma = WhyNobodyHasRdma(job.spec, assigned.members);
@@ -350,27 +339,6 @@ std::string NeedsScriptWorkers(const ClusterState& state, const Census& census, 
                       able, " of ", state.workers.size(), " registered)");
 }
 
-// "" unless workers of an earlier release may be why the job waits.
-std::string NeedsNewerWorkers(const ClusterState& state, const Census& census, const Job& job) {
-  if (AlgorithmOf(job.spec.exchange.algorithm).sends_signs && census.without_signs > 0) {
-    return absl::StrCat("; ", census.without_signs, " of ", state.workers.size(),
-                        " registered workers are too old for sign-mean: upgrade them");
-  }
-  if (NeedsFiles(job.spec) && census.without_files > 0) {
-    return absl::StrCat("; ", census.without_files, " of ", state.workers.size(),
-                        " registered workers are too old for uploads: upgrade them");
-  }
-  if (NeedsSetup(job.spec) && census.without_setup > 0) {
-    return absl::StrCat("; ", census.without_setup, " of ", state.workers.size(),
-                        " registered workers are too old for this job: upgrade them");
-  }
-  const auto old = census.old;
-  if (!NeedsTuningWorkers(job.spec) || old == 0) return "";
-  return absl::StrCat("; ", old, " of ", state.workers.size(),
-                      " registered workers are too old for spec.exchange.fragments, period with "
-                      "gossip-grad or outer_optimizer: upgrade them");
-}
-
 std::string Explain(const ClusterState& state, const Census& census, const Job& job,
                     const std::string& transport, size_t idle) {
   const WorkersSpec& want = job.spec.workers;
@@ -457,8 +425,8 @@ Decision Place(const ClusterState& state, absl::Time now) {
     for (const auto& candidate : idle) {
       if (!CanUse(job, candidate.first)) continue;
       Group usable = Usable(state, job, candidate.second, claims.settled);
-      const bool is_selective = job.spec.runs_script() || NeedsTuningWorkers(job.spec) ||
-                                job.spec.workers.dedicated || census.bound > 0;
+      const bool is_selective =
+          job.spec.runs_script() || job.spec.workers.dedicated || census.bound > 0;
       if (usable.empty() && is_selective) continue;
       const auto earlier = std::find_if(waiting.begin(), waiting.end(), [&](const Job* other) {
         if (!claims.Holds(*other, candidate.first)) return false;
@@ -489,9 +457,7 @@ Decision Place(const ClusterState& state, absl::Time now) {
             ? absl::StrCat("queued behind job ", behind->spec.name, " (", behind->id, ")")
             : Explain(state, census, job, best.has_value() ? best->first : "", count);
     if (claims.settled) absl::StrAppend(&reason, TooFew(claims.RegisteredFor(job), job));
-    if (!enough)
-      absl::StrAppend(&reason, NeedsScriptWorkers(state, census, job),
-                      NeedsNewerWorkers(state, census, job));
+    if (!enough) absl::StrAppend(&reason, NeedsScriptWorkers(state, census, job));
     if (reason != job.reason) explained.events.push_back(event::PendingExplained{job.id, reason});
     waiting.push_back(&job);
   }

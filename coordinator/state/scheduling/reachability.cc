@@ -79,7 +79,6 @@ class Screener {
 
   void ProbeFrom(size_t from) {
     const Worker& worker = *group_[from];
-    if (!worker.info.takes_files) return;
     command::Probe probe{{}, {}, kProbeTimeout};
     event::PathsProbed asked{worker.info.worker_id, {}, now_ + kProbeAnswerTimeout};
     const size_t size = group_.size();

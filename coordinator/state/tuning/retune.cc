@@ -146,7 +146,6 @@ std::string BottleneckMessage(const Job& job, double gain) {
 
 // What holds for a job at this moment.
 struct Findings {
-  bool takes_tuning = false;
   Rank straggler = -1;
   std::optional<LinkFacts> link;
   std::optional<ViewTuning> for_link;  // other settings than the present ones
@@ -162,20 +161,14 @@ absl::StatusOr<ViewTuning> TryTuning(const Job& job, const LinkFacts& link) {
   };
   if (const absl::string_view obstacle = TuningObstacle(job.spec); !obstacle.empty())
     return cannot(obstacle);
-  for (const JobMember& member : job.members) {
-    if (!member.worker.takes_tuning)
-      return cannot("while worker ", member.worker.worker_id, " runs an earlier release");
-  }
   if (ViewTuning fit = FitToLink(SpecToTune(job), link); fit != ViewTuning()) return fit;
-  const std::vector<std::string>& fixed = job.spec.exchange.tune_except;
+  const auto& fixed = job.spec.exchange.fixed;
   return fixed.empty() ? cannot("beyond what the job sets")
                        : cannot("while the job fixes ", absl::StrJoin(fixed, ", "));
 }
 
 Findings Examine(const Job& job) {
   Findings found;
-  found.takes_tuning = std::ranges::all_of(
-      job.members, [](const JobMember& member) { return member.worker.takes_tuning; });
   found.straggler = FirstStraggler(job);
   found.link = MeasuredLinks(job);
   if (!found.link.has_value()) return found;
@@ -193,8 +186,8 @@ Findings Examine(const Job& job) {
   }
   const ExchangeSpec running =
       WithSettings(spec.exchange, link, present.exchange, present.hides_latency);
-  if (IsTunable(spec) && found.takes_tuning && !job.watch.advised && found.straggler < 0 &&
-      !found.for_link.has_value() && IsLinkBound(running, link)) {
+  if (IsTunable(spec) && !job.watch.advised && found.straggler < 0 && !found.for_link.has_value() &&
+      IsLinkBound(running, link)) {
     found.withheld = WithheldByLossGap(spec, link);
     found.needs_advice |= found.withheld.has_value();
   }
@@ -309,9 +302,9 @@ Decision ChangeTuning(const ClusterState& state, const Job& job, TuningChange ne
 // first step, start-up included, the idle link's measurement is evidence enough.
 Decision TuneFromIdleLink(const ClusterState& state, const Job& job, absl::Time now) {
   const auto after_first_step = [&](const JobMember& member) {
-    return member.phase == MemberPhase::kRunning && member.worker.takes_tuning &&
-           member.pace.entered.has_value() && member.pace.reports.size() <= kMaxEarlyReports &&
-           member.progress.step_seconds > 0 && IsPresent(state, member);
+    return member.phase == MemberPhase::kRunning && member.pace.entered.has_value() &&
+           member.pace.reports.size() <= kMaxEarlyReports && member.progress.step_seconds > 0 &&
+           IsPresent(state, member);
   };
   if (job.state != JobState::kRunning || job.tuning != ViewTuning() || !IsTunable(job.spec) ||
       IsUnsettled(job) || job.pause.has_value() || IsJoinUnderWay(job, now) ||
@@ -344,7 +337,7 @@ Decision RetuneJob(const ClusterState& state, const Job& job, absl::Time now) {
     decision.events.emplace_back(event::TuningWatched{job.id, watch});
     return decision;
   }
-  if (!found.takes_tuning || !MayChangeView(state, job, ExpectedSaving(job, found), now)) return {};
+  if (!MayChangeView(state, job, ExpectedSaving(job, found), now)) return {};
   return ChangeTuning(state, job, NextTuning(state, job, found, now), now);
 }
 

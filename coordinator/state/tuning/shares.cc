@@ -103,10 +103,6 @@ std::vector<int64_t> SharesOf(const std::vector<double>& speeds) {
 }
 
 ViewTuning CarriedTuning(const Job& job, const std::vector<const WorkerInfo*>& members) {
-  if (!std::ranges::all_of(members, &WorkerInfo::takes_tuning)) return {};
-  if (!job.tuning.exchange.algorithm.empty() &&
-      !std::ranges::all_of(members, &WorkerInfo::takes_signs))
-    return {};
   ViewTuning tuning = job.tuning;
   if (!tuning.exchange.no_wait() || members.empty()) return tuning;
   if (members.size() == 1) {

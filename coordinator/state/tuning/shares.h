@@ -18,7 +18,7 @@ namespace gg {
 std::vector<int64_t> SharesOf(const std::vector<double>& speeds);
 
 // The job's tuning for a view of `members`: each keeps its share, and a joiner gets the median. A
-// view of one has no shares, and a view with a worker of an earlier release has no tuning.
+// view of one has no shares.
 ViewTuning CarriedTuning(const Job& job, const std::vector<const WorkerInfo*>& members);
 
 // The functions below need every member to have measured steps in the present view.

@@ -44,8 +44,8 @@ rows:
         kind: stat
         unit: short
         description: >-
-          Workers that the other panels omit. Either they are over the limit of `gg-coordinator --relayed-workers`,
-          or they run release 0.3 or older. Let Prometheus scrape them.
+          Workers that the other panels omit. They are over the limit of `gg-coordinator --relayed-workers`.
+          Let Prometheus scrape them.
         limits: {1: orange}
         queries:
           workers: clamp_min(sum(gossipgrad_workers{state!="absent"}) - (count(gossipgrad_worker_info) or vector(0)), 0)

@@ -18,11 +18,10 @@
 namespace gg {
 namespace {
 
-absl::Status FetchSnapshot(Session& session, JobClient& client, const std::string& out,
-                           bool store_only, std::atomic<uint64_t>& answers, std::string& omitted) {
+absl::Status FetchSnapshot(JobClient& client, const std::string& out, bool store_only,
+                           std::atomic<uint64_t>& answers, std::string& omitted) {
   GG_RETURN_IF_ERROR(CheckOutFile(out));
-  GG_RETURN_IF_ERROR(
-      client.ServerInfo().status());  // says sooner than a stream that nobody is there
+  GG_RETURN_IF_ERROR(client.CheckProtocol());  // says sooner than a stream that nobody is there
   ++answers;
   return FillPrivateOutFile(out, [&](platform::AppendToFile append) {
     absl::Status written;
@@ -39,11 +38,6 @@ absl::Status FetchSnapshot(Session& session, JobClient& client, const std::strin
         omitted += response.omitted();
         return take(response.data());
       });
-      // With TLS, a coordinator denies a method that it does not know.
-      if (absl::IsUnimplemented(read) || absl::IsPermissionDenied(read)) {
-        session.Warn("the coordinator is too old to add its CA and files: copy its directory too");
-        read = absl::OkStatus();
-      }
     }
     return written.ok() ? read : written;
   });
@@ -55,7 +49,7 @@ ExitCode TakeSnapshot(Session& session, const std::string& out, bool store_only)
   std::atomic<uint64_t> answers = 0;
   std::string omitted;
   const Aside<absl::Status> fetching(
-      [&] { return FetchSnapshot(session, client, out, store_only, answers, omitted); });
+      [&] { return FetchSnapshot(client, out, store_only, answers, omitted); });
   uint64_t seen = 0;
   absl::Time due = absl::InfiniteFuture();
   bool interrupted = false;

@@ -4,12 +4,11 @@
 #include <nlohmann/json.hpp>
 
 #include "absl/strings/str_cat.h"
-#include "ggctl/client/release_skew.h"
 #include "ggctl/commands/verb.h"
 #include "ggctl/jobfile/text.h"
 #include "ggctl/output/format.h"
 #include "ggctl/output/output.h"
-#include "proto/codec/version.h"
+#include "proto/version.h"
 
 namespace gg {
 
@@ -47,14 +46,9 @@ Action AddVersion(CLI::App& app) {
           absl::StrAppend(&text, "  at ", session.server, "  id ",
                           Printable(info->coordinator_id()));
         text += '\n';
-        if (info->protocol_version() != kProtocolVersion) {
-          session.Warn(absl::StrCat("ggctl speaks protocol ", kProtocolVersion,
-                                    ", the coordinator ", info->protocol_version(),
-                                    ": use the same release of both"));
-        } else if (!ReleasesGoTogether(GG_VERSION, info->version())) {
-          session.Warn(absl::StrCat("ggctl is ", GG_VERSION, ", the coordinator ", info->version(),
-                                    ": use releases that are at most one minor version apart"));
-        }
+        const absl::Status agreed =
+            CheckProtocols("ggctl", kProtocolVersion, info->protocol_version());
+        if (!agreed.ok()) code = session.Fail(agreed);
       } else {
         json["server"] = nullptr;
         code = session.Fail(info.status());

@@ -39,7 +39,7 @@ ExitCode WriteReport(Session& session, const ReportOptions& options) {
   const std::string name = BareName(options.job);
   const absl::StatusOr<v1::Job> job = client.Get(name);
   if (!job.ok()) return session.FailForJob(&client, name, job.status());
-  const absl::StatusOr<v1::JobHistory> history = ReadHistory(&client, *job);
+  const absl::StatusOr<v1::JobHistory> history = client.History(job->id());
   if (!history.ok()) return session.FailForJob(&client, name, history.status());
   const std::string html = ReportToHtml({*job, *history, OriginOf(session, *job, *history)});
   if (options.out == kStandardOutput) {

@@ -12,13 +12,7 @@ namespace gg {
 namespace v1 = gossipgrad::v1;
 
 const v1::Checkpoint* LastKeptSave(const v1::Job& job) {
-  if (job.has_last_save()) return &job.last_save();
-  // A coordinator of release 0.5 does not name it.
-  for (auto save = job.checkpoints().rbegin(); save != job.checkpoints().rend(); ++save) {
-    const bool is_stored = save->uploaded() || RunsDdp(job) || !job.spec().checkpoint().upload();
-    if (is_stored && !save->passed_over() && save->replicas() >= save->workers()) return &*save;
-  }
-  return nullptr;
+  return job.has_last_save() ? &job.last_save() : nullptr;
 }
 
 std::vector<std::pair<std::string, std::string>> DdpFacts(const v1::Job& job, absl::Time now) {

@@ -222,15 +222,9 @@ std::vector<std::string> MetricNames() {
   return names;
 }
 
-absl::StatusOr<v1::JobHistory> ReadHistory(JobClient* client, const v1::Job& job) {
-  absl::StatusOr<v1::JobHistory> history = client->History(job.id());
-  if (absl::IsUnimplemented(history.status())) return v1::JobHistory();
-  return history;
-}
-
 absl::StatusOr<JobMetrics> ReadMetrics(JobClient* client, const std::string& name) {
   GG_ASSIGN_OR_RETURN(const v1::Job job, client->Get(name));
-  GG_ASSIGN_OR_RETURN(const v1::JobHistory history, ReadHistory(client, job));
+  GG_ASSIGN_OR_RETURN(const v1::JobHistory history, client->History(job.id()));
   return MetricsOf(job, history);
 }
 

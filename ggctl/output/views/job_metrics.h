@@ -45,10 +45,6 @@ JobMetrics MetricsOf(const gossipgrad::v1::Job& job, const gossipgrad::v1::JobHi
 // Of all metrics of the built-in engine.
 std::vector<std::string> MetricNames();
 
-// Empty where the coordinator is of a release that keeps none. Other errors are those of the call.
-absl::StatusOr<gossipgrad::v1::JobHistory> ReadHistory(JobClient* client,
-                                                       const gossipgrad::v1::Job& job);
-
 // Errors are those of the calls.
 absl::StatusOr<JobMetrics> ReadMetrics(JobClient* client, const std::string& job);
 

@@ -37,8 +37,8 @@ class Request(Plan, total=False):
 
     op: RequestOp | Literal["describe", "start", "saved", "listen", "state", "refused"]
     warnings: list[str]
+    version: int  # in `open`, and in each request of an unchanged DDP program
     # open
-    version: int
     weights: list[dict[str, Any]]
     buffers: list[dict[str, Any]]
     unmixed_buffers: bool
@@ -69,7 +69,7 @@ class Request(Plan, total=False):
     has_rare_rows: bool
     leaving: bool
     notes: str
-    # relay and next of an unchanged DDP program
+    # listen and next of an unchanged DDP program
     deadline: float
     messages: int
     waited: float
@@ -94,7 +94,7 @@ class Request(Plan, total=False):
     # error, refused
     message: str
     may_retry: bool
-    # state; map, relay and next of an unchanged DDP program
+    # state; next of an unchanged DDP program
     bytes: int | list[int]
     detached: bool
 
@@ -115,8 +115,6 @@ class Hello(TypedDict, total=False):
     final_average: bool
     identical_replicas: bool
     traits: bool
-    reports: bool
-    lanes: bool
     # Only in what a restarted script gets from its predecessor.
     restarted: str
     final_broadcasts: int

@@ -54,7 +54,7 @@ def check_all(lane, answers):
 
 
 def streams():
-    assert link.hello["lanes"] and link.ask("listen", deadline=1)["encrypted"] is False
+    assert link.ask("listen", deadline=1)["encrypted"] is False
     first, second, watcher = listen(0, 4095, WATCHER)
     if rank == 0:  # The others' messages come before its requests, and their first lane waits for their second.
         wait_for("posted-1")
@@ -67,8 +67,6 @@ def streams():
         check_all(second, post_all(second, "second", 5))
         (DIRECTORY / f"answered-{rank}").touch()
         check_all(first, answers)
-    link.ask("map", bytes=600)
-    link.ask("relay", bytes=100, deadline=60)
     for _ in range(2):
         link.ask("next", site=f"measured-{os.environ['GOSSIPGRAD_SITE']}")
     (last,) = listen(0)
@@ -119,6 +117,10 @@ def idles():
     # The dead worker's own program may read the end of its socket, without a reason, before it is killed too.
     if reason := watcher.reason():
         (DIRECTORY / f"reason-{rank}").write_text(reason)
+
+
+def outdated():
+    link.ask("next", version=link.hello["version"] - 1)
 
 
 def steps():

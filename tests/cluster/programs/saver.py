@@ -19,7 +19,7 @@ def _receive():
 
 
 def request(**keys):
-    text = json.dumps(keys).encode()
+    text = json.dumps({"version": 4, **keys}).encode()
     _link.sendall(struct.pack("<IQ", len(text), 0) + text)
     _receive()
 

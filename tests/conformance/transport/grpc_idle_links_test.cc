@@ -21,7 +21,7 @@ class GrpcIdleLinks : public TransportConformance {
   static constexpr int kSize = 40, kBound = LinkBound(kSize);
   static_assert(kSize - 1 > 2 * kBound);
 
-  // Rank `older`, if any, neither closes idle links nor allows it, like a worker of an older release.
+  // Rank `older`, if any, neither closes idle links nor allows it.
   void StartAll(Rank older = -1, TransportOptions options = {}) {
     for (Rank rank = 0; rank < kSize; ++rank) {
       if (rank != older) {

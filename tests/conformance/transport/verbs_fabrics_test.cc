@@ -140,31 +140,5 @@ TEST_F(VerbsFabrics, AnAddressThatGoesAwayIsChosenAgain) {
   ExchangeUntil(Way::kVerbs);
 }
 
-TEST_F(VerbsFabrics, APeerThatNamesNoVersionIsOfferedVersion1) {
-  MakeFabric(devices_);
-  AddEnd();
-  AddEnd(false);
-  ends_[1].rdma = "infiniband 2";
-  JoinAll();
-  const auto old = ends_[1].base->Join("job#rdma", view_, 1).value();
-  const auto hear = [&](Tag tag) {
-    std::vector<uint8_t> bytes(verbs::kLineBytes);
-    Op heard([&](Done done) { old->Recv(0, tag, absl::MakeSpan(bytes), std::move(done)); });
-    EXPECT_EQ(heard.Wait(), absl::OkStatus());
-    return verbs::DecodeLine(bytes).value();
-  };
-  ends_[0].group->Connect(1);
-  const Tag first{Channel::kPair, 1,
-                  static_cast<uint32_t>(hear({Channel::kPair, 0, 0}).record.number)};
-  const std::string text = verbs::EncodeLine({{.kind = verbs::Record::Kind::kJoined}});
-  const std::vector<uint8_t> joined(text.begin(), text.end());
-  Op said([&](Done done) { old->Send(0, first, joined, std::move(done)); });
-  ASSERT_EQ(said.Wait(), absl::OkStatus());
-  const std::string offer = hear(first).text;
-  ASSERT_EQ(offer.size(), 1 + rdma::kEndpointBytes);
-  EXPECT_EQ(offer[1], 1);
-  EXPECT_EQ(offer.substr(13, 16), std::string(16, '\0'));
-}
-
 }  // namespace
 }  // namespace gg

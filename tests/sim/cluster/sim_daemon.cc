@@ -7,7 +7,9 @@
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "kernels/device.h"
-#include "proto/codec/version.h"
+#include "proto/codec/job_spec_codec.h"
+#include "proto/version.h"
+#include "worker/daemon/downloads.h"
 #include "worker/daemon/workloads.h"
 
 namespace gg {
@@ -148,7 +150,6 @@ void SimDaemon::Connect() {
   standing_ = true;
   Message hello;
   auto& own = *hello.mutable_register_();
-  own.set_takes_signs(true);
   own.set_protocol_version(kProtocolVersion);
   own.set_worker_id(worker_id_);
   own.set_incarnation(incarnation_);
@@ -207,11 +208,25 @@ void SimDaemon::Take(uint64_t stream, const CoordinatorMessage& order) {
       return orders.WriteModel(order.write_model());
     case CoordinatorMessage::kStop:
       return orders.Stop(order.stop());
+    case CoordinatorMessage::kProbe: {  // There are no real connections, and all succeed.
+      Message answer;
+      *answer.mutable_probed()->mutable_peers() = order.probe().peers();
+      for (int i = 0; i < order.probe().peers_size(); ++i)
+        answer.mutable_probed()->add_reaches()->set_outcome(
+            gossipgrad::v1::REACH_OUTCOME_CONNECTED);
+      return Write(answer);
+    }
+    case CoordinatorMessage::kFindCheckpoint: {
+      const gossipgrad::v1::FindCheckpoint& find = order.find_checkpoint();
+      Message answer;
+      answer.mutable_checkpoint_found()->set_job_id(find.job_id());
+      answer.mutable_checkpoint_found()->set_name(
+          NewestLocalCheckpoint(FromProto(find.spec()), find.job_id()));
+      return Write(answer);
+    }
     case CoordinatorMessage::kReady:  // not asked for
-    case CoordinatorMessage::kProbe:  // of real connections, which there are none of
-    case CoordinatorMessage::kFindCheckpoint:
     case CoordinatorMessage::kAnnounce:
-    case CoordinatorMessage::kReadLog:  // likewise of logs
+    case CoordinatorMessage::kReadLog:  // there are no logs
     case CoordinatorMessage::BODY_NOT_SET:
       return;
   }

@@ -36,7 +36,7 @@ class WorkerLink:
 
     def ask(self, op: str, **keys: object) -> dict[str, Any]:
         """Sends a request and returns its answer. Raises RuntimeError unless that is `ok`."""
-        text = json.dumps({"op": op, **keys}).encode()
+        text = json.dumps({"op": op, "version": self.hello["version"], **keys}).encode()
         self._socket.sendall(struct.pack("<IQ", len(text), 0) + text)
         if (answer := self._read())["op"] != "ok":
             raise RuntimeError(answer)

@@ -208,17 +208,5 @@ TEST_F(ListedStoreTest, ExpiryDeletesAbandonedUploadsAndStraysButNothingForeign)
   EXPECT_THAT(left, UnorderedElementsAre(key + ".txt", "other-" + key));
 }
 
-TEST_F(ListedStoreTest, AnOldClientGetsArchives) {
-  const Offer offer = Make(Part(1), "a");
-  Store(offer);
-  const Artifact packed = store_->Packed(offer.artifact).value();
-  ASSERT_EQ(packed.files_size(), 2);
-  const std::string written = store_->Get(packed, packed.files(0).bytes(), kMaxChunkBytes).value();
-  EXPECT_EQ(Sha256Of(written), packed.files(1).sha256());
-  folder_.Write("written", written);
-  ASSERT_TRUE(UnpackArchive(folder_.In("written"), folder_.path(), ArchiveKind::kCopy).ok());
-  EXPECT_EQ(ContentsOf(folder_.In("a")), std::string(kBytes, 'a'));
-}
-
 }  // namespace
 }  // namespace gg

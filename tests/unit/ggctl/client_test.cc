@@ -37,20 +37,6 @@ TEST(JobClient, WaitsForACoordinatorThatIsSlowToGreet) {
   server->Shutdown();
 }
 
-TEST(JobClient, GivesNoOuterOptimizerToACoordinatorThatWouldDropIt) {
-  JobSpec spec;
-  spec.exchange.outer_optimizer = "nesterov";
-  for (const bool knows : {false, true}) {
-    FakeJobService service;
-    service.knows_outer_optimizer = knows;
-    JobClient client(service.Start("127.0.0.1:0"), absl::Minutes(1));
-    EXPECT_EQ(client.Submit(spec, "id", /*validate_only=*/false).status().code(),
-              knows ? absl::StatusCode::kOk : absl::StatusCode::kFailedPrecondition);
-    ASSERT_FALSE(service.submits().empty());
-    EXPECT_EQ(service.submits().back().validate_only(), !knows);
-  }
-}
-
 TEST(JobClient, SaysWhatCertificatesHaveToDoWithIt) {
   const TestAuthority here, elsewhere;
   const auto open = [](const TestAuthority& authority, Role role) {

@@ -45,6 +45,7 @@ v1::Job DdpJob() {
     save.set_replicas(replicas);
     save.set_workers(2);
   }
+  *job.mutable_last_save() = job.checkpoints(0);
   return job;
 }
 

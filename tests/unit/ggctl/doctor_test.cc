@@ -15,7 +15,7 @@
 #include "ggctl/doctor/machine.h"
 #include "ggctl/doctor/network.h"
 #include "ggctl/output/views/doctor_view.h"
-#include "proto/codec/version.h"
+#include "proto/version.h"
 #include "tests/support/ggctl_result.h"
 #include "tests/unit/ggctl/golden.h"
 

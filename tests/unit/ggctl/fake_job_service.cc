@@ -5,7 +5,7 @@
 
 #include "core/spec/job_spec.h"
 #include "proto/codec/job_spec_codec.h"
-#include "proto/codec/version.h"
+#include "proto/version.h"
 
 namespace gg {
 
@@ -49,6 +49,10 @@ FakeJobService::~FakeJobService() {
   if (server_ != nullptr) server_->Shutdown(std::chrono::system_clock::now());
 }
 
+void FakeJobService::NameProtocolIn(grpc::ServerContext* context) const {
+  if (protocol > 1) context->AddInitialMetadata(kProtocolKey, std::to_string(protocol));
+}
+
 v1::Job* FakeJobService::Find(const std::string& name) {
   for (v1::Job& job : jobs_) {
     if (job.id() == name || job.spec().name() == name) return &job;
@@ -59,6 +63,7 @@ v1::Job* FakeJobService::Find(const std::string& name) {
 grpc::Status FakeJobService::SubmitJob(grpc::ServerContext* context,
                                        const v1::SubmitJobRequest* request,
                                        v1::SubmitJobResponse* response) {
+  NameProtocolIn(context);
   MutexLock lock(&mu_);
   submits_.push_back(*request);
   if (violations.violations_size() > 0) {
@@ -68,15 +73,15 @@ grpc::Status FakeJobService::SubmitJob(grpc::ServerContext* context,
   v1::Job job;
   job.set_id("j-1");
   *job.mutable_spec() = request->spec();
-  if (!knows_outer_optimizer) job.mutable_spec()->mutable_exchange()->clear_outer_optimizer();
   job.set_state(v1::JOB_STATE_PENDING);
   if (!request->validate_only()) jobs_.push_back(job);
   *response->mutable_job() = job;
   return grpc::Status::OK;
 }
 
-grpc::Status FakeJobService::GetJob(grpc::ServerContext*, const v1::GetJobRequest* request,
+grpc::Status FakeJobService::GetJob(grpc::ServerContext* context, const v1::GetJobRequest* request,
                                     v1::GetJobResponse* response) {
+  NameProtocolIn(context);
   before_sign_of_life();
   MutexLock lock(&mu_);
   const v1::Job* job = Find(request->name());
@@ -85,15 +90,16 @@ grpc::Status FakeJobService::GetJob(grpc::ServerContext*, const v1::GetJobReques
   return grpc::Status::OK;
 }
 
-grpc::Status FakeJobService::GetHistory(grpc::ServerContext*, const v1::GetHistoryRequest*,
+grpc::Status FakeJobService::GetHistory(grpc::ServerContext* context, const v1::GetHistoryRequest*,
                                         v1::GetHistoryResponse* response) {
-  if (history.points().empty()) return grpc::Status(grpc::StatusCode::UNIMPLEMENTED, "");
+  NameProtocolIn(context);
   *response->mutable_history() = history;
   return grpc::Status::OK;
 }
 
-grpc::Status FakeJobService::ListJobs(grpc::ServerContext*, const v1::ListJobsRequest*,
+grpc::Status FakeJobService::ListJobs(grpc::ServerContext* context, const v1::ListJobsRequest*,
                                       v1::ListJobsResponse* response) {
+  NameProtocolIn(context);
   size_t call = 0;
   {
     MutexLock lock(&mu_);
@@ -105,8 +111,10 @@ grpc::Status FakeJobService::ListJobs(grpc::ServerContext*, const v1::ListJobsRe
   return grpc::Status::OK;
 }
 
-grpc::Status FakeJobService::CancelJob(grpc::ServerContext*, const v1::CancelJobRequest* request,
+grpc::Status FakeJobService::CancelJob(grpc::ServerContext* context,
+                                       const v1::CancelJobRequest* request,
                                        v1::CancelJobResponse* response) {
+  NameProtocolIn(context);
   MutexLock lock(&mu_);
   cancels_.push_back(*request);
   v1::Job* job = Find(request->name());
@@ -116,8 +124,10 @@ grpc::Status FakeJobService::CancelJob(grpc::ServerContext*, const v1::CancelJob
   return grpc::Status::OK;
 }
 
-grpc::Status FakeJobService::PauseJob(grpc::ServerContext*, const v1::PauseJobRequest* request,
+grpc::Status FakeJobService::PauseJob(grpc::ServerContext* context,
+                                      const v1::PauseJobRequest* request,
                                       v1::PauseJobResponse* response) {
+  NameProtocolIn(context);
   MutexLock lock(&mu_);
   const v1::Job* job = Find(request->name());
   if (job == nullptr) return grpc::Status(grpc::StatusCode::NOT_FOUND, "no job " + request->name());
@@ -125,8 +135,10 @@ grpc::Status FakeJobService::PauseJob(grpc::ServerContext*, const v1::PauseJobRe
   return grpc::Status::OK;
 }
 
-grpc::Status FakeJobService::ResumeJob(grpc::ServerContext*, const v1::ResumeJobRequest* request,
+grpc::Status FakeJobService::ResumeJob(grpc::ServerContext* context,
+                                       const v1::ResumeJobRequest* request,
                                        v1::ResumeJobResponse* response) {
+  NameProtocolIn(context);
   MutexLock lock(&mu_);
   v1::Job* job = Find(request->name());
   if (job == nullptr) return grpc::Status(grpc::StatusCode::NOT_FOUND, "no job " + request->name());
@@ -135,8 +147,10 @@ grpc::Status FakeJobService::ResumeJob(grpc::ServerContext*, const v1::ResumeJob
   return grpc::Status::OK;
 }
 
-grpc::Status FakeJobService::DeleteJob(grpc::ServerContext*, const v1::DeleteJobRequest* request,
+grpc::Status FakeJobService::DeleteJob(grpc::ServerContext* context,
+                                       const v1::DeleteJobRequest* request,
                                        v1::DeleteJobResponse* response) {
+  NameProtocolIn(context);
   MutexLock lock(&mu_);
   const v1::Job* job = Find(request->name());
   if (job == nullptr) return grpc::Status(grpc::StatusCode::NOT_FOUND, "no job " + request->name());
@@ -156,8 +170,10 @@ grpc::Status FakeJobService::ReadLogs(grpc::ServerContext*, const v1::ReadLogsRe
   return grpc::Status::OK;
 }
 
-grpc::Status FakeJobService::ScaleJob(grpc::ServerContext*, const v1::ScaleJobRequest* request,
+grpc::Status FakeJobService::ScaleJob(grpc::ServerContext* context,
+                                      const v1::ScaleJobRequest* request,
                                       v1::ScaleJobResponse* response) {
+  NameProtocolIn(context);
   MutexLock lock(&mu_);
   v1::Job* job = Find(request->name());
   if (job == nullptr) return grpc::Status(grpc::StatusCode::NOT_FOUND, "no job " + request->name());
@@ -168,9 +184,10 @@ grpc::Status FakeJobService::ScaleJob(grpc::ServerContext*, const v1::ScaleJobRe
   return grpc::Status::OK;
 }
 
-grpc::Status FakeJobService::DrainWorker(grpc::ServerContext*,
+grpc::Status FakeJobService::DrainWorker(grpc::ServerContext* context,
                                          const v1::DrainWorkerRequest* request,
                                          v1::DrainWorkerResponse* response) {
+  NameProtocolIn(context);
   response->mutable_worker()->set_worker_id(request->worker_id());
   response->mutable_worker()->set_drained(!request->take_back());
   response->mutable_worker()->set_reason(request->reason());
@@ -189,8 +206,10 @@ grpc::Status FakeJobService::WatchJob(grpc::ServerContext* context, const v1::Wa
   return grpc::Status::OK;
 }
 
-grpc::Status FakeJobService::ListWorkers(grpc::ServerContext*, const v1::ListWorkersRequest*,
+grpc::Status FakeJobService::ListWorkers(grpc::ServerContext* context,
+                                         const v1::ListWorkersRequest*,
                                          v1::ListWorkersResponse* response) {
+  NameProtocolIn(context);
   for (const v1::WorkerStatus& worker : workers) *response->add_workers() = worker;
   return grpc::Status::OK;
 }
@@ -199,7 +218,7 @@ grpc::Status FakeJobService::GetServerInfo(grpc::ServerContext*, const v1::GetSe
                                            v1::GetServerInfoResponse* response) {
   before_sign_of_life();
   response->set_version("9.8.7");
-  response->set_protocol_version(kProtocolVersion + 1);
+  response->set_protocol_version(protocol);
   response->set_coordinator_id("c-1");
   response->set_uptime_seconds(3661);
   return grpc::Status::OK;

@@ -15,6 +15,7 @@
 #include "absl/base/thread_annotations.h"
 #include "core/sync.h"
 #include "gossipgrad/v1/job_service.grpc.pb.h"
+#include "proto/version.h"
 
 namespace gg {
 
@@ -36,9 +37,8 @@ class FakeJobService final : public gossipgrad::v1::JobService::Service {
   // The answer to a submit when it is not OK.
   grpc::Status submit_status = grpc::Status::OK;
   gossipgrad::v1::FieldViolations violations;
-  // False: the server is of a release without outer optimizers.
-  bool knows_outer_optimizer = true;
-  // Without points: the server is one of a release that keeps no history.
+  // It refuses no caller, as a coordinator of protocol 1.
+  uint32_t protocol = kProtocolVersion;
   gossipgrad::v1::JobHistory history;
   std::shared_ptr<grpc::ServerCredentials> credentials = grpc::InsecureServerCredentials();
 
@@ -95,6 +95,7 @@ class FakeJobService final : public gossipgrad::v1::JobService::Service {
                              gossipgrad::v1::GetServerInfoResponse* response) override;
 
  private:
+  void NameProtocolIn(grpc::ServerContext* context) const;
   gossipgrad::v1::Job* Find(const std::string& name) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
 
   mutable Mutex mu_;

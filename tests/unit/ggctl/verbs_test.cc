@@ -393,6 +393,25 @@ TEST_F(VerbsTest, ScaleSetsBothBoundsOrOne) {
   EXPECT_EQ(Ggctl({"scale", "two", "--workers", "2"}), 4);
 }
 
+TEST_F(VerbsTest, ACoordinatorOfAnotherProtocolIsRefusedBeforeAnyChange) {
+  fake_.AddJob(RunningJob("one"));
+  const std::vector<std::vector<std::string>> commands = {
+      {"get", "jobs"},     {"get", "workers"}, {"describe", "job/one"},
+      {"logs", "job/one"}, {"wait", "one"},    {"cancel", "one"},
+      {"pause", "one"},    {"resume", "one"},  {"drain", "w1"},
+      {"join-command"},    {"version"},        {"submit", "-f", job_file_}};
+  for (const uint32_t protocol : {1U, kProtocolVersion + 1}) {
+    fake_.protocol = protocol;
+    for (const std::vector<std::string>& command : commands) {
+      EXPECT_NE(Ggctl(command), 0) << command[0];
+      EXPECT_THAT(err(), HasSubstr(absl::StrCat("the coordinator speaks ", protocol, ": install")))
+          << command[0];
+    }
+  }
+  EXPECT_TRUE(fake_.submits().empty());
+  EXPECT_TRUE(fake_.cancels().empty());
+}
+
 TEST_F(VerbsTest, DrainTakesAWorkerOutAndBack) {
   EXPECT_EQ(Ggctl({"drain", "worker/w1", "--reason", "new memory"}), 0) << err();
   EXPECT_EQ(out(), "worker/w1 drained\n");
@@ -400,10 +419,9 @@ TEST_F(VerbsTest, DrainTakesAWorkerOutAndBack) {
   EXPECT_EQ(nlohmann::json::parse(out())["drained"], false);
 }
 
-TEST_F(VerbsTest, VersionWarnsOfAnotherProtocol) {
+TEST_F(VerbsTest, VersionShowsBothEnds) {
   EXPECT_EQ(Ggctl({"version"}), 0);
   EXPECT_THAT(out(), HasSubstr("server  9.8.7  up 1h01m"));
-  EXPECT_THAT(err(), StartsWith("warning: ggctl speaks protocol"));
   EXPECT_EQ(Ggctl({"version", "--client", "-o", "json"}), 0);
   EXPECT_FALSE(nlohmann::json::parse(out()).contains("server"));
   EXPECT_EQ(Ggctl({"version", "-o", "wide"}), 0);

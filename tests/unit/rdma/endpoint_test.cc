@@ -43,7 +43,6 @@ TEST(Endpoint, OnlyAnInfiniBandGidNeedsVersion2) {
       std::string("\x02\x02\0\0\0\0\0\0\0\x82\xff\xbf\xfe\x80\0\0\0\0\0\0\0\0\0\0\0\0\0\x07\x08",
                   29));
   EXPECT_EQ(Decode(bytes).value(), global);
-  EXPECT_EQ(EncodeEndpoint(global, 1), EncodeEndpoint(kInfiniBand));
   EXPECT_EQ(EncodeEndpoint(kInfiniBand)[0], 1);
   EXPECT_FALSE(Decode('\x01' + bytes.substr(1)).ok());
   for (const Endpoint& plain : {kEthernet, kInfiniBand}) {

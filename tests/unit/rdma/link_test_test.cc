@@ -72,21 +72,6 @@ TEST_F(LinkTest, UsesTheFabricsSettings) {
   EXPECT_EQ(fabric.ack_timeout("mlx5_0"), 10);
 }
 
-TEST_F(LinkTest, AnEndThatNamesNoVersionGetsOneEndpointOfVersion1) {
-  const FakeFabric fabric({FakeInfiniBand("mlx5_0", 7, "fe80::7")});
-  const ChosenPort port = ChoosePort(DescribeDevices(*fabric.verbs()).value(), {}).value();
-  auto lines = SideLine::Pair().value();
-  const std::string greeting = absl::StrCat(
-      "GG-RDMA1", EncodeEndpoint({.queue_pair = 99, .link = Link::kInfiniBand, .lid = 8}),
-      WordBytes(0), WordBytes(1), WordBytes(5));
-  ASSERT_TRUE(lines.second.Write(greeting + "+", Soon()).ok());
-  const auto end = LinkEnd::Open(fabric.verbs(), port, 64, absl::Seconds(10)).value();
-  EXPECT_EQ(end->Meet(lines.first, 0).value_or(0), 5);
-  const std::string answer = lines.second.Read(greeting.size() + 1, Soon()).value();
-  EXPECT_EQ(answer[8], 1);
-  EXPECT_EQ(answer.back(), '+');
-}
-
 TEST_F(LinkTest, SaysWhatTheDeviceSaid) {
   fabric_.FailSend(30, WorkStatus::kRetriesExceeded);
   const auto figures = TestLoopback(fabric_.verbs(), Port("rxe0"), kShort);

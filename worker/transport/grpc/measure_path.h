@@ -16,8 +16,7 @@
 namespace gg {
 
 // Sends for `duration`, or until `is_cancelled`, which is polled. `tls` is null for plain text.
-// Returns nothing if the path is short, the time is too short for it, or the peer refuses, as one of
-// an earlier release does.
+// Returns nothing if the path is short, the time is too short for it, or the peer refuses.
 std::optional<PathReport> MeasurePath(const DialTarget& target, const Tls* tls,
                                       absl::Duration duration,
                                       absl::FunctionRef<bool()> is_cancelled);

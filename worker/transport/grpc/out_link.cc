@@ -109,7 +109,7 @@ bool OutLink::IsStranger() const {
 absl::Status OutLink::MayShareMemory() const {
   if (!options_.shared_memory) return absl::UnavailableError("it is turned off");
   if ((*options_.targets)[target_].shared_memory) return absl::OkStatus();
-  return absl::UnavailableError("the peer has it turned off, or is of an older release");
+  return absl::UnavailableError("the peer has it turned off");
 }
 
 void OutLink::AttemptFailed(const absl::Status& why) {

@@ -54,7 +54,7 @@ class OutStream {
 
   // Before Start. Until the peer has answered, and if it has no ring, all chunks go in frames.
   void AskForRing();
-  // Before Start. A peer of an earlier release never answers.
+  // Before Start.
   void AskForStripes();
   // An error: the connection was lost at once; neither event will run.
   absl::Status Start();

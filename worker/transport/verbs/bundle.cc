@@ -46,11 +46,11 @@ absl::StatusOr<std::unique_ptr<Bundle>> Bundle::Make(const Devices& devices, Loo
   return absl::UnavailableError("the two workers have no RDMA port in common that works");
 }
 
-std::string Bundle::Endpoints(int max_version) const {
+std::string Bundle::Endpoints() const {
   std::string endpoints;
   for (const auto& connection : connections_) {
     endpoints.push_back(static_cast<char>(connection->device().rail()));
-    endpoints += rdma::EncodeEndpoint(connection->local(), max_version);
+    endpoints += rdma::EncodeEndpoint(connection->local());
   }
   return endpoints;
 }

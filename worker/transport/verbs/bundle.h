@@ -26,7 +26,7 @@ class Bundle {
                                                       absl::FunctionRef<bool(int rail)> wanted);
 
   // What the other end must know, as bytes: a rail and its endpoint after the other.
-  std::string Endpoints(int max_version) const;
+  std::string Endpoints() const;
   // Whether such bytes, which anybody may have sent, name this rail.
   static bool Names(absl::string_view endpoints, int rail);
   // Connects to the other end's, and keeps the rails that it has, too. An error ends the bundle; `rail` is then the culprit.

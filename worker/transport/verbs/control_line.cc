@@ -6,7 +6,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/rng.h"
-#include "rdma/endpoint.h"
 #include "worker/transport/tag_matcher.h"
 
 namespace gg::verbs {
@@ -24,10 +23,6 @@ absl::Status WithoutTag(const absl::Status& status, Tag tag) {
   const size_t at = message.find(prefix);
   return at == message.npos ? status
                             : absl::Status(status.code(), message.substr(at + prefix.size()));
-}
-
-int CommonEndpointVersion(const Record& record) {
-  return static_cast<int>(std::clamp<uint64_t>(record.offset, 1, rdma::kEndpointVersion));
 }
 
 }  // namespace
@@ -123,9 +118,7 @@ void ControlLine::Want() {
 
 void ControlLine::TellBegin() {
   telling_ = true;
-  SendTagged(
-      kGreeting,
-      {{.kind = Record::Kind::kBegin, .number = session_, .offset = rdma::kEndpointVersion}});
+  SendTagged(kGreeting, {{.kind = Record::Kind::kBegin, .number = session_}});
 }
 
 void ControlLine::Begin(uint32_t session) {
@@ -155,8 +148,7 @@ void ControlLine::OnGreeting(uint32_t /*session*/, const absl::StatusOr<LineReco
     heard ? owner_->OnLost(absl::UnavailableError("the peer has restarted")) : owner_->OnUnheard();
   }
   Begin(session);
-  endpoint_version_ = CommonEndpointVersion(record);
-  Send({{.kind = Record::Kind::kJoined, .offset = rdma::kEndpointVersion}});
+  Send({{.kind = Record::Kind::kJoined}});
   joined_ = true;
   reunite_ = false;
   owner_->OnSession();
@@ -175,7 +167,6 @@ void ControlLine::OnRecord(uint32_t session, const absl::StatusOr<LineRecord>& l
   ExpectRecord(received_ + kAhead);
   if (line->record.kind != Record::Kind::kJoined) return owner_->OnLine(*line);
   if (joined_) return;
-  endpoint_version_ = CommonEndpointVersion(line->record);
   joined_ = true;
   reunite_ = false;
   owner_->OnSession();

@@ -50,8 +50,6 @@ class ControlLine {
   void Want();
   bool in_session() const { return joined_; }
   uint32_t session() const { return session_; }
-  // The newest version of endpoints that both ends of the session read.
-  int endpoint_version() const { return endpoint_version_; }
   void Send(const LineRecord& line);
 
   // Of the bytes of message `number` from this end, or the other: nobody else uses the tag.
@@ -87,7 +85,6 @@ class ControlLine {
   bool closed_ = false, watched_ = false;
   uint32_t session_ = 0;  // 0: none
   bool joined_ = false;   // the peer knows it
-  int endpoint_version_ = 1;
   uint32_t last_lost_ = 0;
   uint64_t sent_ = 0, received_ = 0;  // records of the session
   bool greeting_ = false;    // a Recv of one is pending; if watched: the base has not lost the peer

@@ -209,7 +209,7 @@ void Pair::Ask() {
     if (const absl::Status status = MakeBundle(std::nullopt); !status.ok()) {
       return Leave(status, !ahead_);  // the first message is to try it again
     }
-    Tell(Kind::kOffer, bundle_->Endpoints(line_.endpoint_version()), ahead_);
+    Tell(Kind::kOffer, bundle_->Endpoints(), ahead_);
   } else {
     Tell(Kind::kWish, "", ahead_);
   }
@@ -257,7 +257,7 @@ void Pair::OnOffer(const LineRecord& line) {
     return Leave(status, !ahead_);
   }
   if (!ConnectTo(line.text)) return;
-  Tell(Kind::kAccept, bundle_->Endpoints(line_.endpoint_version()));
+  Tell(Kind::kAccept, bundle_->Endpoints());
   state_ = State::kAnswered;
   AwaitAnswer();
 }

@@ -20,8 +20,7 @@ namespace gg::verbs {
 
 struct Record {
   enum class Kind : uint8_t {
-    // Sessions, over the base; `number` is the session. In kBegin and kJoined, `offset` is the
-    // newest version of endpoints that the sender reads; 0 means 1.
+    // Sessions, over the base; `number` is the session.
     kCall = 1,    // begin one: the one of this number is lost, or there was none (0)
     kBegin = 2,   // this one is in force
     kJoined = 3,  // it is known here too

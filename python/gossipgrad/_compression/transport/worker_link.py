@@ -19,12 +19,17 @@ from ..._base.device import device_name
 from ..._base.errors import LaunchError
 from ..._launch.programs import readable
 from ..._protocol.link import SocketLink, borrowed_socket, worker_socket
-from ..._protocol.messages import Frame, Hello, Request
+from ..._protocol.messages import VERSION, Frame, Hello, Request
 from ..setting import Unavailable, is_job
 
 _MAX_QUEUED = 4096  # Reports, while the worker is silent.
 _POLL_SECONDS = 0.1
 _SEND_SECONDS = 10
+
+
+def _send(link: SocketLink, keys: Request) -> None:
+    """Names the protocol in each request, since any process of the program may be the first to speak."""
+    link.send({**keys, "version": VERSION})
 
 
 class WorkerLink:
@@ -62,17 +67,24 @@ class WorkerLink:
         with self._lock:
             if self._hello is None:
                 self._hello = hello = self._link.receive().keys
+                if hello.get("version") != VERSION:
+                    reason = (
+                        f"gg-worker speaks version {hello.get('version')} of the script protocol, and this package "
+                        f"{VERSION}: install both from one release"
+                    )
+                    _send(self._link, {"op": "error", "message": reason})  # The worker ends the program.
+                    raise Unavailable(reason)
                 while is_job() and readable(self._connection, 0):  # The answers to send_without_link().
                     self._link.receive()
                 if hello.get("traits"):
-                    self._link.send(self._description)
+                    _send(self._link, self._description)
                     self._link.receive()
 
     def request(self, keys: Request) -> Frame:
         """Returns the worker's answer. Raises Unavailable."""
         self._greet()
         with self._lock:
-            self._link.send(keys)
+            _send(self._link, keys)
             answer = self._link.receive()
         if answer.keys["op"] == "alone":
             raise Unavailable(answer.keys["reason"])
@@ -80,9 +92,6 @@ class WorkerLink:
 
     def listen(self, timeout_seconds: float) -> Any:
         """Opens the worker's relay, and returns its answer. Raises Unavailable."""
-        self._greet()
-        if not (self._hello or {}).get("lanes"):
-            raise Unavailable("gg-worker is older than the Python package: upgrade it")
         return self.request({"op": "listen", "deadline": timeout_seconds}).keys
 
     def report(self, keys: Request) -> None:
@@ -120,10 +129,10 @@ class WorkerLink:
         hello = self._hello or {}
         if keys["op"] == "error":  # It has no answer.
             with self._lock:
-                self._link.send(keys)
+                _send(self._link, keys)
         elif keys["op"] == "describe" and hello.get("traits"):
             self.request({**self._description, **keys})
-        elif keys["op"] not in ("start", "saved") or hello.get("reports"):
+        else:
             self.request(keys)
 
     def end_reports(self, seconds: float) -> None:
@@ -160,7 +169,7 @@ def send_without_link(keys: Request, may_take: bool) -> bool:
             with connection:
                 link = SocketLink(connection)
                 connection.settimeout(_SEND_SECONDS)
-                link.send(keys)
+                _send(link, keys)
             return True
     return False
 

@@ -14,6 +14,7 @@
 #include "gossipgrad/v1/job_service.grpc.pb.h"
 #include "gtest/gtest.h"
 #include "tests/unit/coordinator/daemon/coordinator_process.h"
+#include "tests/unit/coordinator/protocol_channel.h"
 #include "tests/unit/coordinator/service/fake_worker.h"
 #include "tests/unit/coordinator/store/temp_file.h"
 #include "worker/control/agent.h"
@@ -27,8 +28,7 @@ using ::testing::HasSubstr;
 class Client {
  public:
   explicit Client(const CoordinatorProcess& process)
-      : channel_(grpc::CreateChannel(process.grpc(), grpc::InsecureChannelCredentials())),
-        stub_(v1::JobService::NewStub(channel_)) {}
+      : channel_(ProtocolChannel(process.grpc())), stub_(v1::JobService::NewStub(channel_)) {}
 
   grpc::Status Submit(const std::string& name, int workers, v1::Job* job,
                       const std::string& lost = "continue") {

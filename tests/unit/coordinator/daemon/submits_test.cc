@@ -17,6 +17,7 @@
 #include "gossipgrad/v1/job_service.grpc.pb.h"
 #include "gtest/gtest.h"
 #include "tests/unit/coordinator/daemon/coordinator_process.h"
+#include "tests/unit/coordinator/protocol_channel.h"
 #include "tests/unit/coordinator/store/temp_file.h"
 
 namespace gg {
@@ -33,7 +34,7 @@ void SetDeadline(grpc::ClientContext* context) {
 }
 
 std::unique_ptr<v1::JobService::Stub> Connect(const std::string& address) {
-  return v1::JobService::NewStub(grpc::CreateChannel(address, grpc::InsecureChannelCredentials()));
+  return v1::JobService::NewStub(ProtocolChannel(address));
 }
 
 // Where the coordinator that runs now is found.

@@ -116,16 +116,6 @@ INSTANTIATE_TEST_SUITE_P(Courses, AnyCourse,
                                          Course{"a_month", absl::Hours(24 * 30), 20000}),
                          [](const auto& course) { return std::string(course.param.name); });
 
-TEST(HistoryKeeper, AHistoryStoredWithoutSlownessGetsIt) {
-  HistoryKeeper keeper("j");
-  keeper.Add({{}, {{"fast", {1}}, {"slow", {4}}}});
-  gossipgrad::store::StoredHistory stored;
-  ASSERT_TRUE(stored.ParseFromString(keeper.Stored()));
-  for (auto& track : *stored.mutable_history()->mutable_workers()) track.clear_slowness();
-  EXPECT_EQ(HistoryKeeper::Read(stored.SerializeAsString()).value().Show().workers(0).slowness(0),
-            4);
-}
-
 TEST(HistoryKeeperTest, WhatIsNotKnownDoesNotCount) {
   const double kNone = std::numeric_limits<double>::quiet_NaN();
   HistoryKeeper keeper("j");

@@ -22,7 +22,7 @@ FakeWorker::FakeWorker(std::shared_ptr<grpc::Channel> channel, Options options)
   hello->set_incarnation(options.incarnation);
   hello->set_host("host-" + options.id);
   hello->set_pid(getpid());
-  hello->set_address("127.0.0.1:1");
+  hello->set_address("127.0.0.1:1;host=one");  // so that no placement waits for probes
   hello->set_transport("grpc");
   hello->set_job_id(options.job_id);
   hello->set_view(options.view);

@@ -16,7 +16,7 @@
 
 #include "core/clock.h"
 #include "gossipgrad/v1/worker_control.grpc.pb.h"
-#include "proto/codec/version.h"
+#include "proto/version.h"
 
 namespace gg {
 

@@ -10,6 +10,7 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "tests/support/series_sink.h"
+#include "tests/unit/coordinator/protocol_channel.h"
 #include "tests/unit/coordinator/service/fake_worker.h"
 #include "tests/unit/coordinator/service/server_fixture.h"
 
@@ -24,7 +25,7 @@ class GrpcMetricsTest : public ServerFixture {
     auto server = StartCoordinator(TestOptions(), MakeMemoryStore(), &RealClock(), &sink_);
     ASSERT_TRUE(server.ok()) << server.status();
     server_ = *std::move(server);
-    channel_ = grpc::CreateChannel(server_->address(), grpc::InsecureChannelCredentials());
+    channel_ = ProtocolChannel(server_->address());
     jobs_ = v1::JobService::NewStub(channel_);
   }
   void TearDown() override { server_ = nullptr; }

@@ -95,6 +95,7 @@ class LoopTest : public testing::Test {
     WorkerInfo info;
     info.worker_id = id;
     info.transport = "grpc";
+    info.address = "127.0.0.1:1;host=one";
     loop_->Post(input::WorkerRegistered{session, info});
     while (const auto message = port->inbox.Take()) {
       if (message->has_assign()) {

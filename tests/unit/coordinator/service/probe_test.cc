@@ -86,7 +86,7 @@ TEST_F(ProbeTest, AnswersAreCollectedAndClocksCompared) {
   const auto order_a = a.NextOf(kProbe), order_b = b.NextOf(kProbe);
   EXPECT_TRUE(order_a && order_b);
   if (order_a && order_b) {
-    EXPECT_THAT(order_a->probe().addresses(), ElementsAre("127.0.0.1:1"));
+    EXPECT_THAT(order_a->probe().addresses(), ElementsAre("127.0.0.1:1;host=one"));
     Answer(a, order_a->probe(), absl::ZeroDuration());
     Answer(b, order_b->probe(), absl::Hours(1));
   }

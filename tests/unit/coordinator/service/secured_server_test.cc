@@ -47,11 +47,12 @@ class SecuredServer : public ServerFixture {
     return tls.value_or(nullptr);
   }
 
-  std::shared_ptr<grpc::Channel> Channel(std::shared_ptr<grpc::ChannelCredentials> credentials) {
+  std::shared_ptr<grpc::Channel> Channel(
+      const std::shared_ptr<grpc::ChannelCredentials>& credentials) {
     grpc::ChannelArguments arguments;
     arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
     arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-    return grpc::CreateCustomChannel(server_->address(), std::move(credentials), arguments);
+    return ProtocolChannel(server_->address(), credentials, arguments);
   }
   // As our own clients connect.
   std::shared_ptr<grpc::Channel> As(Role role, const std::string& name) {

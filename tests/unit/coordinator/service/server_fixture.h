@@ -17,6 +17,7 @@
 #include "gossipgrad/v1/job_service.grpc.pb.h"
 #include "gtest/gtest.h"
 #include "tests/support/series_sink.h"
+#include "tests/unit/coordinator/protocol_channel.h"
 
 namespace gg {
 
@@ -38,7 +39,7 @@ class ServerFixture : public testing::Test {
     auto server = StartCoordinator(std::move(options), std::move(store), &RealClock(), &metrics_);
     ASSERT_TRUE(server.ok()) << server.status();
     server_ = *std::move(server);
-    channel_ = grpc::CreateChannel(server_->address(), grpc::InsecureChannelCredentials());
+    channel_ = ProtocolChannel(server_->address());
     jobs_ = gossipgrad::v1::JobService::NewStub(channel_);
   }
   void Start() { Start(TestOptions(), MakeMemoryStore()); }

@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
+#include <grpcpp/generic/generic_stub.h>
+
 #include <thread>
 
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
+#include "gossipgrad/v1/file_service.pb.h"
+#include "gossipgrad/v1/join_service.pb.h"
 #include "gtest/gtest.h"
-#include "proto/codec/version.h"
+#include "proto/version.h"
 #include "tests/unit/coordinator/service/fake_worker.h"
 #include "tests/unit/coordinator/service/server_fixture.h"
 
@@ -201,6 +205,48 @@ TEST_F(ServerTest, AWorkerOfAnotherProtocolIsToldBothVersions) {
   EXPECT_THAT(end.error_message(), HasSubstr(absl::StrCat("speaks ", kProtocolVersion)));
 }
 
+// Calls a method with an empty request. `protocol` "" sends no header, as protocol 1 does.
+grpc::Status CallAs(const std::string& address, const std::string& path,
+                    const std::string& protocol) {
+  grpc::GenericStub stub(grpc::CreateChannel(address, grpc::InsecureChannelCredentials()));
+  grpc::ClientContext context;
+  context.set_deadline(std::chrono::system_clock::now() + std::chrono::minutes(1));
+  if (!protocol.empty()) context.AddMetadata(kProtocolKey, protocol);
+  grpc::CompletionQueue queue;
+  const grpc::Slice nothing("", 0);
+  const auto call = stub.PrepareUnaryCall(&context, path, grpc::ByteBuffer(&nothing, 1), &queue);
+  call->StartCall();
+  grpc::ByteBuffer reply;
+  grpc::Status status;
+  call->Finish(&reply, &status, nullptr);
+  void* tag = nullptr;
+  bool ok = false;
+  EXPECT_TRUE(queue.Next(&tag, &ok));
+  return status;
+}
+
+TEST_F(ServerTest, EveryCallButOneRefusesAnotherProtocol) {
+  Start();
+  for (const auto* const message : {v1::GetJobRequest::descriptor(), v1::Artifact::descriptor(),
+                                    v1::JoinRequest::descriptor()}) {
+    const google::protobuf::ServiceDescriptor& service = *message->file()->service(0);
+    for (int i = 0; i < service.method_count(); ++i) {
+      const std::string path =
+          absl::StrCat("/", service.full_name(), "/", service.method(i)->name());
+      SCOPED_TRACE(path);
+      const grpc::Status unnamed = CallAs(server_->address(), path, "");
+      if (path.ends_with("/GetServerInfo")) {
+        EXPECT_TRUE(unnamed.ok());
+        continue;
+      }
+      EXPECT_EQ(unnamed.error_code(), grpc::StatusCode::FAILED_PRECONDITION);
+      EXPECT_THAT(unnamed.error_message(), HasSubstr("speaks protocol 1,"));
+      EXPECT_THAT(CallAs(server_->address(), path, "77").error_message(),
+                  testing::AllOf(HasSubstr("speaks protocol 77,"), HasSubstr("pause the jobs")));
+    }
+  }
+}
+
 TEST_F(ServerTest, ANamesakeIsRefusedUntilTheHolderIsGoneAndItsJobGoesOn) {
   Start();
   auto first =
@@ -241,7 +287,7 @@ TEST_F(ServerTest, ClientsThatLookAfterTheirConnectionOftenAreNotThrownOut) {
   arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
   const auto channel =
-      grpc::CreateCustomChannel(server_->address(), grpc::InsecureChannelCredentials(), arguments);
+      ProtocolChannel(server_->address(), grpc::InsecureChannelCredentials(), arguments);
   FakeWorker worker(channel, {.id = "w", .beats = false});
   ASSERT_TRUE(worker.NextOf(kRegistered).has_value());
   // Some fifty pings without data in between; the third was one too many once.

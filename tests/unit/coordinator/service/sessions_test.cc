@@ -38,7 +38,7 @@ gossipgrad::v1::View Written(WireView& view, Rank rank, ViewRecipient& recipient
 
 TEST(WireView, ASmallViewIsPlainAndHasPairKeys) {
   const ViewedJob small(1, 1, kMaxPlainMembers);
-  ViewRecipient recipient{.takes_packed_views = true};
+  ViewRecipient recipient;
   const auto out = Written(*WireViews("secret").Of(small.job, small.view), 0, recipient);
   EXPECT_EQ(out.members_size(), kMaxPlainMembers);
   EXPECT_EQ(out.key().size(), kMaxPlainMembers * kPairKeyBytes);
@@ -48,7 +48,7 @@ TEST(WireView, ASmallViewIsPlainAndHasPairKeys) {
 TEST(WireView, OnlyARecipientWithTheLastViewGetsTheChange) {
   const ViewedJob before(1, 0, 199), after(2, 1, 199);
   WireViews views("");
-  ViewRecipient stays{.takes_packed_views = true}, joins = stays;
+  ViewRecipient stays, joins;
   const auto known =
       UnpackMembers({}, Written(*views.Of(before.job, before.view), 1, stays).packed());
   ASSERT_TRUE(known.ok());
@@ -63,7 +63,7 @@ TEST(WireView, TicketsFitAcrossARestart) {
   const ViewedJob large(3, 0, 99);
   const auto secrets_of = [&](Rank rank) {
     const SigningKey own = *SigningKey::Generate();
-    ViewRecipient recipient{true, 0, own.public_key()};
+    ViewRecipient recipient{0, own.public_key()};
     const auto out = Written(*WireViews("secret").Of(large.job, large.view), rank, recipient);
     EXPECT_EQ(out.key(), "");
     return ViewSecrets{"", {}, ViewTicket{own, out.ticket(), out.issuer()}};
@@ -73,13 +73,13 @@ TEST(WireView, TicketsFitAcrossARestart) {
   EXPECT_FALSE(secrets_of(9).Check(greeting, secrets_of(6).TokenFor(greeting)).ok());
 }
 
-TEST(WireView, OneMemberOfAnEarlierReleaseGivesAllPairKeys) {
+TEST(WireView, OneMemberWithoutAKeyGivesAllPairKeys) {
   ViewedJob mixed(3, 0, 99);
   mixed.job.members[5].worker.takes_tickets = false;
   const auto view = WireViews("secret").Of(mixed.job, mixed.view);
-  ViewRecipient earlier, present{.takes_packed_views = true};
-  const auto plain = Written(*view, 5, earlier);
-  EXPECT_EQ(plain.members(9).identity(), "workers");
+  ViewRecipient keyless, present;
+  const auto plain = Written(*view, 5, keyless);
+  EXPECT_EQ(UnpackMembers({}, plain.packed())->members[9].identity(), "workers");
   const Greeting greeting{"j", 3, 5, 9, "w5", "workers"};
   EXPECT_TRUE(
       CheckToken(Written(*view, 9, present).key(), greeting, MakeToken(plain.key(), 9, greeting))

@@ -3,7 +3,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "proto/codec/version.h"
+#include "proto/version.h"
 #include "tests/unit/coordinator/service/server_fixture.h"
 
 namespace gg {

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/checkpoint_id.h"
+#include "tests/unit/coordinator/state/worker_model.h"
 
 namespace gg {
 namespace {
@@ -80,6 +81,7 @@ void ElasticCluster::Live(Peer* peer) {
     in.info.worker_id = peer->id;
     in.info.incarnation = peer->incarnation;
     in.info.transport = "grpc";
+    in.info.address = kOneMachine;
     in.job_id = peer->job_id;
     in.view = peer->view;
     Feed(in);
@@ -169,6 +171,8 @@ void ElasticCluster::Obey(const Command& command, Peer* peer) {
     if (peer->job_id != stop->job_id) return;
     peer->job_id.clear();
     peer->trains = peer->prepared = false;
+  } else if (const auto* find = std::get_if<command::FindCheckpoint>(&command.body)) {
+    Feed(FoundNewest(state_, {peer->id, peer->session}, find->job_id));
   } else if (std::holds_alternative<command::HangUp>(command.body)) {
     peer->session = 0;
     peer->inbox.clear();

@@ -13,6 +13,7 @@
 #include "core/rng.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "tests/unit/coordinator/state/worker_model.h"
 
 namespace gg {
 namespace {
@@ -68,6 +69,7 @@ class TrainingJob {
     in.session = ++last_session_;
     in.info.worker_id = absl::StrCat("w", worker);
     in.info.transport = "grpc";
+    in.info.address = kOneMachine;
     if (state_.last_view > 0) in.job_id = "j";
     in.view = state_.last_view;
     session_[worker] = in.session;

@@ -13,6 +13,7 @@
 #include "coordinator/state/members/sides.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "tests/unit/coordinator/state/worker_model.h"
 
 namespace gg {
 namespace {
@@ -66,7 +67,7 @@ class LargeJobTest : public testing::Test {
     in.session = worker.from.session = ++sessions_;
     in.info.worker_id = worker.from.worker_id;
     in.info.transport = "grpc";
-    in.info.takes_tuning = true;
+    in.info.address = kOneMachine;
     in.job_id = view > 0 ? "j" : "";
     in.view = view;
     Feed(in);
@@ -203,7 +204,7 @@ TEST_F(LargeJobTest, LossesOfEveryKindShareOneView) {
           input::WorkerIncident{workers_[150].from, About(), 7, worker.from.worker_id, "lost", ""});
     if (i % 5 == 3) Feed(input::WorkerDeparting{worker.from, "j", "SIGTERM"});
     if (i % 5 == 4)
-      Feed(input::WorkerFailed{worker.from, About(), absl::StatusCode::kResourceExhausted, "full"});
+      Feed(Failed(worker.from, About(), absl::StatusCode::kResourceExhausted, "full"));
   }
   Feed(input::WorkerIncident{workers_[150].from, About(), 7, "", "interrupted", ""});
   Pass(4);

@@ -72,7 +72,7 @@ class PlacementTest : public testing::Test {
     in.session = state_.last_order + 1;
     in.info.worker_id = in.info.host = id;
     in.info.transport = "grpc";
-    in.info.takes_files = in.info.takes_tuning = in.info.runs_scripts = true;
+    in.info.runs_scripts = true;
     Feed(in);
   }
   void Submit() { Feed(input::SubmitJob{"j", "", spec_}); }

@@ -11,6 +11,7 @@
 #include "core/checkpoint_id.h"
 #include "core/rng.h"
 #include "gtest/gtest.h"
+#include "tests/unit/coordinator/state/worker_model.h"
 
 namespace gg {
 namespace {
@@ -148,6 +149,7 @@ class RandomCluster {
         in.info.worker_id = id;
         in.info.incarnation = rng_.Below(4);
         in.info.transport = rng_.Below(2) == 0 ? "grpc" : "shm";
+        in.info.address = kOneMachine;
         if (worker != state_.workers.end() && rng_.Below(3) != 0) {
           in.info = worker->second.info;  // the same process on a new stream
           in.job_id = about.job_id;
@@ -162,7 +164,7 @@ class RandomCluster {
           constexpr absl::StatusCode kCodes[] = {absl::StatusCode::kUnavailable,
                                                  absl::StatusCode::kInternal,
                                                  absl::StatusCode::kResourceExhausted};
-          return input::WorkerFailed{from, about, kCodes[rng_.Below(3)], "no"};
+          return Failed(from, about, kCodes[rng_.Below(3)], "no");
         }
         return input::WorkerIncident{
             from, about, 3, AnyWorker(), rng_.Below(2) == 0 ? "late" : "lost", ""};

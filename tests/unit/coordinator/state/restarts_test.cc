@@ -12,6 +12,7 @@
 #include "core/checkpoint_id.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "tests/unit/coordinator/state/worker_model.h"
 
 namespace gg::restarts_test {
 namespace {
@@ -48,6 +49,7 @@ class RestartsTest : public testing::Test {
       in.session = ++sessions_;
       in.info.worker_id = From(sessions_).worker_id;
       in.info.transport = "grpc";
+      in.info.address = kOneMachine;
       in.info.runs_scripts = true;
       alive_.insert(sessions_);
       Feed(in);
@@ -114,7 +116,11 @@ class RestartsTest : public testing::Test {
   }
   void Raise(Rank rank, const std::string& error,
              absl::StatusCode code = absl::StatusCode::kUnknown) {
-    Feed(input::WorkerFailed{At(rank), About(), code, error, false, /*script_fault=*/true});
+    const bool has_stepped = job().members[rank].progress.step > 0 ||
+                             (code == absl::StatusCode::kUnknown && job().is_first_start());
+    Feed(input::WorkerFailed{At(rank), About(), code, error,
+                             CauseOfProgramEnd(FailureCause::kProgram, error),
+                             has_stepped ? FailurePhase::kTraining : FailurePhase::kStarting});
   }
   void Finish() { Feed(input::WorkerFinished{At(0), About(), {}}); }
   // Rank 0 notices first.

@@ -11,6 +11,7 @@
 #include "coordinator/state/logged.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "tests/unit/coordinator/state/worker_model.h"
 
 namespace gg {
 namespace {
@@ -53,6 +54,7 @@ class ScriptJobTest : public testing::Test {
     in.session = ++workers_;
     in.info.worker_id = From(workers_).worker_id;
     in.info.transport = "grpc";
+    in.info.address = kOneMachine;
     in.info.runs_scripts = runs_scripts;
     if (!launcher_rank.empty()) in.info.topology["launcher-rank"] = launcher_rank;
     Feed(in);
@@ -200,7 +202,7 @@ TEST_F(ScriptJobTest, AWorkerThatJoinsAfterScalingPlansForTheFirstSize) {
   TrainOnTwo();
   for (const int64_t max : {5, 8}) Apply(event::JobScaled{"j-gpt", now_, 2, max}, &state_);
   EXPECT_EQ(job().spec.workers.max, 8);
-  EXPECT_EQ(WorkerSpecs(job(), 3).For(WorkerInfo())->workers.max, 3);
+  EXPECT_EQ(SpecForWorkers(job(), 3)->workers.max, 3);
 }
 
 TEST_F(ScriptJobTest, TheLastWorkerOfATrainedJobFinishesBeforeItDeparts) {
@@ -223,8 +225,9 @@ TEST_F(ScriptJobTest, ARestartAvoidsABrokenDeviceThatCannotBeDrained) {
   ASSERT_THAT(Members(), ElementsAre("w1"));
   Feed(input::WorkerPrepared{From(1), About(), Plan()});
   input::WorkerFailed failed{From(1), About(), absl::StatusCode::kInternal, "ECC error"};
-  failed.worker_fault = true;
+  failed.cause = FailureCause::kWorker;
   Feed(failed);
+  Feed(FoundNewest(state_, From(2), job().id));
   EXPECT_FALSE(state_.drained.contains("w1"));
   EXPECT_THAT(Members(), ElementsAre("w2"));
 }
@@ -280,8 +283,8 @@ TEST_F(ScriptJobTest, MayFinishEarlyAndTakeLongToExit) {
 
 TEST_F(ScriptJobTest, AnExceptionIsTheReason) {
   TrainOnTwo();
-  Feed(input::WorkerFailed{From(2), About(), absl::StatusCode::kFailedPrecondition,
-                           "KeyError: 'x' (train.py:7)"});
+  Feed(Failed(From(2), About(), absl::StatusCode::kFailedPrecondition,
+              "KeyError: 'x' (train.py:7)"));
   EXPECT_EQ(job().state, JobState::kFailed);
   EXPECT_THAT(job().reason, HasSubstr("KeyError: 'x' (train.py:7)"));
 }

@@ -156,7 +156,7 @@ TEST_F(TuningTest, NoViewIsMadeInTheLastMoments) {
 TEST_F(TuningTest, NoViewIsMadeWhileAWorkerJoins) {
   Start();
   Train(10);
-  Register({"joiner", 99}, true);
+  Register({"joiner", 99});
   workers_[3].step_seconds *= 5;
   Train(5);
   EXPECT_EQ(views_, 0);
@@ -173,8 +173,6 @@ TEST_F(TuningTest, SharesFollowTheirWorkers) {
 
   const WorkerInfo straggler = job().members[2].worker;
   EXPECT_EQ(CarriedTuning(job(), {&straggler}), ViewTuning());
-  const WorkerInfo old;
-  EXPECT_EQ(CarriedTuning(job(), {&straggler, &old}), ViewTuning());
   EXPECT_THAT(SharesOf({1, 1000}), ElementsAre(1, 64));
 }
 
@@ -187,7 +185,7 @@ TEST_F(TuningTest, ARestartedCoordinatorSendsTheSameTuning) {
   for (const Event& event : stored_) Apply(event, &state_);
   Feed(input::Recovered{});
   sent_.clear();
-  Register(workers_[0], true, job().view - 1);
+  Register(workers_[0], job().view - 1);
   ASSERT_THAT(sent_, SizeIs(1));
   EXPECT_EQ(*sent_[0].tuning, before);
   Apply(event::JobPutBack{"j", now_, "all are gone", "", /*restarts=*/true}, &state_);

@@ -11,6 +11,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "core/checkpoint_left_out.h"
+#include "tests/unit/coordinator/state/worker_model.h"
 
 namespace gg {
 
@@ -74,8 +75,7 @@ std::string Show(const Command& command) {
                         next->renew_model ? " with another's model" : "", "\n");
   }
   if (const auto* begin = std::get_if<command::Begin>(&command.body)) {
-    return absl::StrCat(to, "Begin ", begin->job_id, " view ", begin->view,
-                        begin->contiguous_shards ? " with contiguous shards" : "", "\n");
+    return absl::StrCat(to, "Begin ", begin->job_id, " view ", begin->view, "\n");
   }
   if (const auto* stop = std::get_if<command::Stop>(&command.body)) {
     return absl::StrCat(to, "Stop ", stop->job_id, stop->save ? " and save: " : ": ", stop->reason,
@@ -84,6 +84,7 @@ std::string Show(const Command& command) {
   if (const auto* taken = std::get_if<command::CheckpointTaken>(&command.body))
     return absl::StrCat(to, "CheckpointTaken ", taken->number, "\n");
   if (std::holds_alternative<command::WriteModel>(command.body)) return to + "WriteModel\n";
+  if (std::holds_alternative<command::FindCheckpoint>(command.body)) return to + "FindCheckpoint\n";
   return absl::StrCat(to, "HangUp ", std::get<command::HangUp>(command.body).why.ToString(), "\n");
 }
 
@@ -109,6 +110,10 @@ std::string Transcript::Step(const Input& input) {
     Apply(event, &state_);
   }
   std::string out = Show(decision);
+  for (const Command& command : decision.commands) {
+    if (const auto* find = std::get_if<command::FindCheckpoint>(&command.body))
+      out += Step(FoundNewest(state_, {command.worker_id, command.session}, find->job_id));
+  }
   const bool asked = std::holds_alternative<input::SubmitJob>(input) ||
                      std::holds_alternative<input::CancelJob>(input) ||
                      std::holds_alternative<input::PauseJob>(input);
@@ -291,7 +296,7 @@ std::string Transcript::Run(const std::string& line) {
     in.info.incarnation = words.Count("inc", 1);
     in.info.host = words.Text("host", "h-" + name);
     in.info.pid = static_cast<int64_t>(words.Count("pid", 100 + in.session));
-    in.info.address = name + ":1";
+    in.info.address = name + ":1;host=one";
     in.info.transport = words.Text("transport", "grpc");
     in.info.rdma = words.Text("rdma", "");
     std::replace(in.info.rdma.begin(), in.info.rdma.end(), '_', ' ');
@@ -316,7 +321,6 @@ std::string Transcript::Run(const std::string& line) {
     report.model_fingerprint = words.Count("model", 3);
     report.model_file_checksum = words.Count("file", 0);
     report.parameter_count = 1000;
-    report.shuffles_first_shards = !words.Has("old");
     report.total_steps = words.Count("steps", 100);
     report.steps_per_epoch = report.total_steps / 2;
     out = Step(input::WorkerPrepared{from, about, report});
@@ -328,6 +332,8 @@ std::string Transcript::Run(const std::string& line) {
     report.samples_per_second = words.Number("rate", 100);
     report.completing = words.Has("completing");
     report.step_seconds = words.Number("own", 0);
+    report.measured_steps =
+        static_cast<uint32_t>(words.Count("measured", report.step_seconds > 0 ? 1 : 0));
     report.step_data_seconds = words.Number("data", 0);
     report.step_wait_seconds = words.Number("wait", 0);
     out = Step(input::WorkerProgress{from, about, report});
@@ -354,9 +360,9 @@ std::string Transcript::Run(const std::string& line) {
   } else if (verb == "failed") {
     const auto code = static_cast<absl::StatusCode>(
         words.Count("code", static_cast<uint64_t>(absl::StatusCode::kInvalidArgument)));
-    out = Step(input::WorkerFailed{from, about, code, words.Rest(2)});
+    out = Step(Failed(from, about, code, words.Rest(2)));
   } else if (verb == "complains") {
-    out = Step(input::WorkerFailed{from, about, absl::StatusCode::kUnavailable, words.Rest(2)});
+    out = Step(Failed(from, about, absl::StatusCode::kUnavailable, words.Rest(2)));
   } else if (verb == "incident") {
     out = Step(input::WorkerIncident{from, about, 7, words.At(3), words.At(2), "deadline passed"});
   } else if (verb == "checkpointed") {

@@ -10,8 +10,8 @@
 //   register ID [inc=N] [host=H] [pid=N] [transport=T] [rack=R] [rdma=ethernet_10.0.0.1] [job=ID view=N]
 //          [awaits_ready] [saved=JOB_ID]
 //   departing ID
-//   beat ID...                         prepared ID [schedule=N] [data=N] [model=N] [steps=N] [old]
-//   progress ID step=N [loss=X] [rate=X] [completing] [own=SECONDS data=SECONDS wait=SECONDS]
+//   beat ID...                         prepared ID [schedule=N] [data=N] [model=N] [steps=N]
+//   progress ID step=N [loss=X] [rate=X] [completing] [own=SECONDS data=SECONDS wait=SECONDS measured=STEPS]
 //   epoch ID N loss=X [correct=N samples=N]
 //   finished ID [steps=N] [correct=N] [samples=N] [distance=X] [written] [kept] ...
 //   failed ID [code=absl::StatusCode] MESSAGE...  complains ID MESSAGE...
@@ -22,7 +22,7 @@
 //   NAME options [lease=S] [heartbeat=S] [comeback=S] [settle=S] [finished_max=N] [ttl=S] [live_max=N]   only as the first
 //   command
 // "ID/SESSION" speaks as an earlier session of a worker, view=N of an earlier view of its job. Every other command is followed by ticks
-// until nothing happens.
+// until nothing happens. The workers share a machine and its disk, and answer FindCheckpoint at once.
 #ifndef GOSSIPGRAD_TESTS_UNIT_COORDINATOR_STATE_TRANSCRIPT_H_
 #define GOSSIPGRAD_TESTS_UNIT_COORDINATOR_STATE_TRANSCRIPT_H_
 

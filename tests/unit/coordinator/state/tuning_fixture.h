@@ -20,6 +20,7 @@
 #include "core/rng.h"
 #include "core/spec/exchange/plan.h"
 #include "gtest/gtest.h"
+#include "tests/unit/coordinator/state/worker_model.h"
 
 namespace gg {
 
@@ -74,21 +75,21 @@ class TuningTest : public testing::Test {
     for (const ModelledWorker& w : workers_) mean += w.position / std::ssize(workers_);
     for (ModelledWorker& w : workers_) w = {w.id, w.session, w.step_seconds, w.frozen, mean};
   }
-  void Register(const ModelledWorker& w, bool takes_tuning, uint64_t view = 0) {
+  void Register(const ModelledWorker& w, uint64_t view = 0) {
     input::WorkerRegistered in;
     in.session = w.session;
     in.info.worker_id = w.id;
     in.info.transport = "grpc";
+    in.info.address = kOneMachine;
     in.info.runs_scripts = true;
-    in.info.takes_tuning = in.info.takes_signs = takes_tuning;
     in.job_id = view > 0 ? "j" : "";
     in.view = view;
     Feed(in);
   }
-  void AddWorker(bool takes_tuning = true) {
+  void AddWorker() {
     ++sessions_;
     workers_.push_back({absl::StrCat("w", sessions_), sessions_});
-    Register(workers_.back(), takes_tuning);
+    Register(workers_.back());
   }
   void Prepare(const ModelledWorker& w) {
     PreparedReport report;
@@ -97,8 +98,8 @@ class TuningTest : public testing::Test {
     report.mixes_momentum = true;
     Feed(input::WorkerPrepared{From(w), About(), report});
   }
-  void Start(bool last_takes_tuning = true) {
-    for (int i = 0; i < 4; ++i) AddWorker(i < 3 || last_takes_tuning);
+  void Start() {
+    for (int i = 0; i < 4; ++i) AddWorker();
     Feed(input::SubmitJob{"j", "", spec_});
     for (const ModelledWorker& w : workers_) Prepare(w);
   }

@@ -18,27 +18,6 @@ using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 using ::testing::SizeIs;
 
-TEST_F(TuningTest, AnOldWorkerKeepsItsJobUntuned) {
-  spec_.exchange.tune = "auto";
-  SetLink(200);
-  Start(/*last_takes_tuning=*/false);
-  Train(5);
-  workers_[0].step_seconds *= 5;
-  Train(5);
-  EXPECT_EQ(views_, 0);
-  EXPECT_THAT(Notes("LinkBound"), ElementsAre(HasSubstr("w4 runs an earlier release")));
-}
-
-TEST_F(TuningTest, FragmentsWaitForWorkersThatKnowThem) {
-  spec_.exchange.fragments = 2;
-  Start(/*last_takes_tuning=*/false);
-  EXPECT_EQ(job().state, JobState::kPending);
-  EXPECT_THAT(job().reason, HasSubstr("1 of 4 registered workers are too old"));
-  AddWorker();
-  EXPECT_EQ(job().state, JobState::kStarting);
-  EXPECT_EQ(RankOf(job(), "w4"), -1);
-}
-
 TEST_F(TuningTest, TheSettingsFollowTheLink) {
   spec_.exchange.tune = "auto";
   SetLink(200);
@@ -65,7 +44,7 @@ TEST_F(TuningTest, TheSettingsFollowTheLink) {
   EXPECT_THAT(Notes("LinkBound"), IsEmpty());
 }
 
-TEST_F(TuningTest, ASlowLinkGetsSignsWhileItLastsAndNoOldWorkerJoins) {
+TEST_F(TuningTest, ASlowLinkGetsSignsWhileItLasts) {
   spec_.exchange.tune = "auto";
   signs_seconds_ = 0.001;
   total_steps_ = 5000;
@@ -77,9 +56,6 @@ TEST_F(TuningTest, ASlowLinkGetsSignsWhileItLastsAndNoOldWorkerJoins) {
   SetLink(25);  // 1.15 bits, with no room for the headers of two fragments
   Train(10);
   EXPECT_EQ(tuning(), (ExchangeTuning{.fragments = 3, .algorithm = "sign-mean"}));
-  WorkerInfo earlier = job().members[0].worker;
-  earlier.takes_signs = false;
-  EXPECT_EQ(CarriedTuning(job(), {&job().members[1].worker, &earlier}), ViewTuning());
   SetLink(10000);
   Train(10);
   EXPECT_EQ(tuning(), ExchangeTuning());

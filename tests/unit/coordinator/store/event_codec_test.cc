@@ -37,40 +37,34 @@ TEST(EventCodecTest, WhereWorkersStandIsKept) {
   worker.rdma = "ethernet 10.0.0.1";
   worker.identity = "host-1";
   worker.runs_scripts = true;
-  worker.takes_tuning = true;
+  worker.takes_tickets = true;
   const absl::StatusOr<Event> back = DecodeEvent(*EncodeEvent(assigned));
   ASSERT_TRUE(back.ok()) << back.status();
   EXPECT_EQ(std::get<event::JobAssigned>(*back).members, assigned.members);
 }
 
-TEST(EventCodecTest, ATuningIsKeptInAnEventThatEarlierReleasesRead) {
+TEST(EventCodecTest, ATuningIsKept) {
   event::JobRegrouped tuned;
   tuned.change = ViewChange::kTuned;
   tuned.members.resize(2);
   tuned.tuning = {{{64, 13}, "step", "int8", 2, 3, true}, true};
   EXPECT_EQ(std::get<event::JobRegrouped>(*DecodeEvent(*EncodeEvent(tuned))), tuned);
-  gossipgrad::store::StoredEvent stored;
-  ASSERT_TRUE(stored.ParseFromString(*EncodeEvent(tuned)));
-  EXPECT_EQ(stored.regrouped().change(), static_cast<int>(ViewChange::kRenewed));
   tuned.members.resize(3);
   EXPECT_EQ(DecodeEvent(*EncodeEvent(tuned)).status().code(), absl::StatusCode::kDataLoss);
 }
 
-TEST(EventCodecTest, AViewAsAChangeIsAnEventThatEarlierReleasesRefuse) {
+TEST(EventCodecTest, AViewIsKeptAsAChange) {
   event::JobRegrouped joined;
   joined.kept = 2;
   joined.members.resize(1);
   joined.tuning.exchange.shares = {64, 13, 20};
   EXPECT_EQ(std::get<event::JobRegrouped>(*DecodeEvent(*EncodeEvent(joined))), joined);
-  gossipgrad::store::StoredEvent stored;
-  ASSERT_TRUE(stored.ParseFromString(*EncodeEvent(joined)));
-  EXPECT_FALSE(stored.has_regrouped());
   joined.kept = 3;
   EXPECT_EQ(DecodeEvent(*EncodeEvent(joined)).status().code(), absl::StatusCode::kDataLoss);
 }
 
 TEST(EventCodecTest, WhatScriptsPrepareAndLogIsKept) {
-  const event::JobAdvanced running = {"j-1", absl::UnixEpoch(), JobState::kRunning, false, 9, true};
+  const event::JobAdvanced running = {"j-1", absl::UnixEpoch(), JobState::kRunning, 9, true};
   EXPECT_EQ(std::get<event::JobAdvanced>(*DecodeEvent(*EncodeEvent(running))), running);
   event::JobEnded ended;
   ended.job_id = "j-1";

@@ -14,7 +14,10 @@
 #include <fstream>
 #include <string>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "coordinator/store/events.pb.h"
+#include "coordinator/store/history.pb.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "tests/unit/coordinator/store/temp_file.h"
@@ -132,13 +135,45 @@ TEST(SqliteStoreTest, ANewerSchemaIsRefusedAndLeftAlone) {
 TEST(SqliteStoreTest, AStoreFromBeforeHistoriesGetsThemAndLosesThoseOfForgottenJobs) {
   const TempFolder folder;
   { ASSERT_TRUE((*Open(folder.file()))->Append({Submitted("a"), Submitted("b")}).ok()); }
-  Sql(folder.file(), "DROP TABLE histories");
+  Sql(folder.file(), "DROP TABLE histories; PRAGMA user_version=1");
   { ASSERT_TRUE((*Open(folder.file()))->KeepHistories({{"a", "A"}, {"b", "B"}}).ok()); }
   // As the program before would forget a job.
-  Sql(folder.file(), "DELETE FROM events WHERE job_id = 'a'");
+  Sql(folder.file(), "DELETE FROM events WHERE job_id = 'a'; PRAGMA user_version=1");
   const auto store = Open(folder.file());
   EXPECT_EQ(*(*store)->ReadHistory("a"), "");
   EXPECT_EQ(*(*store)->ReadHistory("b"), "B");
+}
+
+TEST(SqliteStoreTest, TheRowsOfSchema1AreMigrated) {
+  const TempFolder folder;
+  ASSERT_TRUE(Open(folder.file()).ok());
+  gossipgrad::store::StoredEvent tuned;
+  tuned.set_version(1);
+  tuned.mutable_regrouped_by_change()->set_kept(2);
+  tuned.mutable_regrouped_by_change()->set_change(static_cast<int>(ViewChange::kRenewed));
+  tuned.mutable_regrouped_by_change()->set_tuned(true);
+  gossipgrad::store::StoredHistory history;
+  history.mutable_history()->add_points();
+  for (const float seconds : {1.0F, 4.0F})
+    history.mutable_history()->add_workers()->add_step_seconds(seconds);
+  const std::string rows = absl::StrCat(
+      "INSERT INTO events VALUES (1, 'j', 0, x'", absl::BytesToHexString(tuned.SerializeAsString()),
+      "'); INSERT INTO histories VALUES ('j', x'",
+      absl::BytesToHexString(history.SerializeAsString()), "'); PRAGMA user_version=1");
+  Sql(folder.file(), rows.c_str());
+
+  const auto store = Open(folder.file()).value();
+  event::JobRegrouped read;
+  ASSERT_TRUE(store
+                  ->Replay([&](const Event& event) {
+                    read = std::get<event::JobRegrouped>(event);
+                    return absl::OkStatus();
+                  })
+                  .ok());
+  EXPECT_EQ(read.change, ViewChange::kTuned);
+  EXPECT_EQ(read.kept, 2);
+  ASSERT_TRUE(history.ParseFromString(store->ReadHistory("j").value()));
+  EXPECT_THAT(history.history().workers(1).slowness(), testing::ElementsAre(4));
 }
 
 TEST(SqliteStoreTest, AnotherProgramsDatabaseIsRefused) {
