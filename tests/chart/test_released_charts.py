@@ -84,6 +84,8 @@ def test_a_value_that_a_release_lacks_gets_todays_default(released, release, pro
     shutil.copy(released[release] / "gossipgrad/values.yaml", reused)
     flags = [WITHOUT_TLS, f"--values={profile_file(profile)}", *flags]
     flags += ["--set=coordinator.persistence.size=1Gi,worker.persistence.size=10Gi"]
+    if release == "0.6.0":  # It has this value, with a default for IPv4 alone.
+        flags += ["--set-json=networkPolicy.credentialEgress=[]"]
     done = helm("template", "a", reused, *flags, check=False)
     assert done.returncode == 0, done.stderr
     assert objects_of(done.stdout) == objects_of(helm("template", "a", CHART, *flags).stdout)
