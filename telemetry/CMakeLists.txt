@@ -4,7 +4,7 @@ if(GG_SANITIZE STREQUAL "thread" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   set_property(SOURCE http_server.cc APPEND PROPERTY COMPILE_OPTIONS -Wno-tsan)
 endif()
 gg_library(telemetry
-  SRCS build_version.cc http_server.cc logging.cc metrics_format.cc metrics_markdown.cc openmetrics.cc
+  SRCS build_version.cc http_server.cc logging.cc metrics_markdown.cc
        port_file.cc process_usage.cc prometheus_sink.cc
        log_memory.cc metrics_relay.cc socket_owner.cc
   DEPS core core/metrics

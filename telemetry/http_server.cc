@@ -51,10 +51,7 @@ constexpr char kPlain[] = "text/plain; charset=utf-8";
 
 // Of what is different the next time.
 HttpReply Fresh(int code, absl::string_view content_type, std::string body) {
-  return {code,
-          std::string(content_type),
-          std::move(body),
-          {{"Cache-Control", "no-store"}, {"Vary", "Accept"}}};
+  return {code, std::string(content_type), std::move(body), {{"Cache-Control", "no-store"}}};
 }
 
 HttpReply Probe(const std::function<absl::Status()>& check) {
@@ -185,9 +182,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
                      "this daemon has TLS, so /metrics answers only on loopback; start it with "
                      "--public-metrics to let other machines scrape it\n");
       }
-      const std::string accept(parser_.get()[http::field::accept]);
-      const MetricsFormat format = NegotiateMetricsFormat(accept);
-      return Fresh(200, ContentTypeOf(format), options_.metrics(format));
+      return Fresh(200, "text/plain; version=0.0.4; charset=utf-8", options_.metrics());
     }
     if (options_.pages) return options_.pages(asked);
     return Fresh(404, kPlain, "there are /metrics, /livez and /readyz\n");

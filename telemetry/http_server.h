@@ -17,7 +17,6 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
-#include "telemetry/metrics_format.h"
 
 namespace gg {
 
@@ -40,8 +39,8 @@ struct HttpReply {
 struct HttpServerOptions {
   // "host:port"; port 0 lets the kernel choose. IPv6 hosts in brackets.
   std::string listen = "127.0.0.1:0";
-  // Body of /metrics in the format that the request asks for. Null: there is no such page.
-  std::function<std::string(MetricsFormat)> metrics;
+  // Body of /metrics in Prometheus's text format 0.0.4. Null: there is no such page.
+  std::function<std::string()> metrics;
   // False: /metrics answers 403 unless the client has a loopback address.
   bool public_metrics = true;
   // True: `metrics` and `pages` answer 403 unless the client is a process of this machine that runs

@@ -19,7 +19,6 @@
 #include "telemetry/build_version.h"
 #include "telemetry/histogram_bounds.h"
 #include "telemetry/metrics_relay.h"
-#include "telemetry/openmetrics.h"
 #include "telemetry/process_usage.h"
 
 namespace gg {
@@ -159,7 +158,7 @@ class Sink final : public PrometheusSink {
     return EncodeMetricsReport(families, expired_job);
   }
 
-  std::string Text(MetricsFormat format, absl::Span<const WorkerMetricsReport> relayed) override {
+  std::string Text(absl::Span<const WorkerMetricsReport> relayed) override {
     const ProcessUsage usage = ReadProcessUsage();
     std::vector<prometheus::MetricFamily> families;
     {
@@ -171,10 +170,9 @@ class Sink final : public PrometheusSink {
       UpdateProcessFamilies(usage);
       families = registry_.Collect();
     }
-    // A family without a series says nothing, and OpenMetrics' readers differ about it.
+    // A family without a series says nothing.
     std::erase_if(families, [](const auto& family) { return family.metric.empty(); });
     for (auto& family : RelayedFamilies(relayed)) families.push_back(std::move(family));
-    if (format == MetricsFormat::kOpenMetrics) return OpenMetricsText(families);
     std::ostringstream out;
     prometheus::TextSerializer().Serialize(out, families);
     return out.str();

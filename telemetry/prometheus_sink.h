@@ -25,7 +25,6 @@
 #include "core/clock.h"
 #include "core/metrics/sink.h"
 #include "core/metrics/worker_report.h"
-#include "telemetry/metrics_format.h"
 
 namespace gg {
 
@@ -45,8 +44,7 @@ class PrometheusSink : public MetricSink {
   virtual void EndJob() = 0;
 
   // All series as the body of /metrics, followed by those of `relayed`.
-  virtual std::string Text(MetricsFormat format = MetricsFormat::kText,
-                           absl::Span<const WorkerMetricsReport> relayed = {}) = 0;
+  virtual std::string Text(absl::Span<const WorkerMetricsReport> relayed = {}) = 0;
   // Encodes a worker's series for its coordinator. A report does not count as a page, and has the
   // series of an ended job only for kSeriesOutliveJob.
   virtual std::string Report() = 0;

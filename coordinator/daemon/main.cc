@@ -139,10 +139,9 @@ absl::StatusOr<ServerOptions> MakeServerOptions(const Flags& flags, Logger& log)
 }
 
 // Returns the handler of /metrics, which must not outlive `sink`.
-std::function<std::string(MetricsFormat)> MetricsPage(const ServerOptions& options,
-                                                      PrometheusSink& sink) {
+std::function<std::string()> MetricsPage(const ServerOptions& options, PrometheusSink& sink) {
   return [&sink, tls = options.tls, files = options.loop.files,
-          reports = options.loop.worker_reports](MetricsFormat format) {
+          reports = options.loop.worker_reports] {
     if (tls != nullptr) {
       sink.Set(GaugeId::kCertificateTimeLeft, tls->SecondsLeft(), tls->name());
       sink.Set(GaugeId::kConfigReloaded, tls->FilesAreSound() ? 1 : 0, "tls");
@@ -152,7 +151,7 @@ std::function<std::string(MetricsFormat)> MetricsPage(const ServerOptions& optio
       sink.Set(GaugeId::kFilesBytes, static_cast<double>(usage.stored_bytes));
       sink.Set(GaugeId::kFilesRoom, static_cast<double>(usage.room_bytes));
     }
-    return sink.Text(format, reports->Recent());
+    return sink.Text(reports->Recent());
   };
 }
 

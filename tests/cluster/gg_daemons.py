@@ -12,7 +12,6 @@ import time
 import urllib.request
 import uuid
 
-from prometheus_client.openmetrics.parser import text_string_to_metric_families as parse_openmetrics
 from prometheus_client.parser import text_string_to_metric_families as parse_text
 
 from gg_cluster import BIN, PATIENCE, processes_with
@@ -20,25 +19,21 @@ from gg_cluster import BIN, PATIENCE, processes_with
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "support"))
 from harness.cluster import Cluster  # noqa: E402
 
-OPENMETRICS = "application/openmetrics-text"
-
 
 class Page:
     """One scrape: its moments, and its samples as (name, labels) -> value, read when they are asked for: that takes time."""
 
-    def __init__(self, address, accept=""):
+    def __init__(self, address):
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        request = urllib.request.Request(f"http://{address}/metrics", headers={"Accept": accept} if accept else {})
         self.began = time.monotonic()
-        with opener.open(request, timeout=10 * PATIENCE) as reply:
+        with opener.open(f"http://{address}/metrics", timeout=10 * PATIENCE) as reply:
             self.text = reply.read().decode()
             self.content_type = reply.headers["Content-Type"]
         self.ended = time.monotonic()
 
     @functools.cached_property
     def families(self):
-        parse = parse_openmetrics if self.content_type.startswith(OPENMETRICS) else parse_text
-        return list(parse(self.text))
+        return list(parse_text(self.text))
 
     @functools.cached_property
     def samples(self):

@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """/metrics of live daemons: what the numbers mean, and that others can read them."""
-import functools
 import json
 import math
 import subprocess
 import unittest
 
 from gg_cluster import BIN, LOCK_STEP, PATIENCE, SLOW, ClusterTest, CTest
-from gg_daemons import OPENMETRICS, Daemons, Page, wait_for
+from gg_daemons import Daemons, Page, wait_for
 
 STEPS = "gossipgrad_steps_total"
 PHASES = "gossipgrad_step_phase_seconds_total"
@@ -16,16 +15,6 @@ SCRAPERS = {"job", "instance", "pod", "namespace", "node", "container", "service
 
 def set_workers(count):
     return ("--set", f"workers.min={count}", "--set", f"workers.max={count}")
-
-
-def names_in(page):
-    return {sample.name for sample in page.samples if not sample.name.endswith("_created")}
-
-
-def in_both_formats(address):
-    """Returns the page in both formats, or None if a metric has come or gone meanwhile, as with a late heartbeat."""
-    plain, opened = Page(address), Page(address, OPENMETRICS + ";version=1.0.0,text/plain;q=0.5")
-    return (plain, opened) if names_in(Page(address)) == names_in(plain) else None
 
 
 @CTest(timeout=400)
@@ -97,22 +86,18 @@ class Metrics(ClusterTest):
             self.assertEqual(len(values), 1, f"{what}: {values}")
             self.assertGreater(min(values), 0, what)
 
-    def test_others_can_read_both_pages_in_both_formats(self):
+    def test_others_can_read_both_pages(self):
         with Daemons(2) as daemons:
             self.submit(daemons, self.job("small", samples=2048, epochs=2), 2, "--watch")
             for address in (daemons.coordinator, daemons.workers[0]):
-                plain, opened = wait_for(functools.partial(in_both_formats, address), "the metrics to settle")
-                self.assertTrue(plain.content_type.startswith("text/plain; version=0.0.4"), plain.content_type)
-                self.assertTrue(opened.content_type.startswith(OPENMETRICS), opened.content_type)
-                self.assertTrue(opened.text.endswith("\n# EOF\n"))
-                for page in (plain, opened):
-                    for sample in page.samples:
-                        self.assertFalse(SCRAPERS & set(sample.labels), sample)
-                        self.assertNotIn("unknown", sample.labels.values(), sample)  # not in the catalogue
-                        self.assertNotIn("partner", sample.labels, sample)
-                        self.assertTrue(sample.name.startswith(("gossipgrad_", "process_", "grpc_server_")), sample)
-                    self.assertTrue(all(family.documentation for family in page.families))
-                self.assertEqual(names_in(plain), names_in(opened))
+                page = Page(address)
+                self.assertTrue(page.content_type.startswith("text/plain; version=0.0.4"), page.content_type)
+                for sample in page.samples:
+                    self.assertFalse(SCRAPERS & set(sample.labels), sample)
+                    self.assertNotIn("unknown", sample.labels.values(), sample)  # not in the catalogue
+                    self.assertNotIn("partner", sample.labels, sample)
+                    self.assertTrue(sample.name.startswith(("gossipgrad_", "process_", "grpc_server_")), sample)
+                self.assertTrue(all(family.documentation for family in page.families))
 
     def test_the_worker_says_what_it_is_and_does(self):
         with Daemons(2) as daemons:

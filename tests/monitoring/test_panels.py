@@ -10,7 +10,7 @@ import unittest
 
 import panels
 from gg_cluster import SOURCE
-from gg_daemons import OPENMETRICS, Page, wait_for
+from gg_daemons import Page, wait_for
 from scraper import POLL, Prometheus, TOOLS
 from sites import HAS_GPU, PACE, Secured, paced, submit, wait_for_steps
 from test_rules import catalogue
@@ -76,7 +76,6 @@ class Live(unittest.TestCase):
             checked = subprocess.run([TOOLS / "promtool", "check", "metrics"], input=page.text, capture_output=True, text=True, timeout=60,
                                      check=False)
             self.assertEqual((checked.returncode, checked.stdout + checked.stderr), (0, ""), address)
-            self.assertTrue(Page(address, OPENMETRICS + ";version=1.0.0").families)  # read by prometheus_client's strict parser
             relayed = collections.Counter(sample.labels["worker"] for sample in page.samples if "_relayed_" in sample.name)
             self.assertLessEqual(len(page.samples) - relayed.total(), most, address)
             self.assertLessEqual(max(relayed.values(), default=0), of_worker)

@@ -404,9 +404,9 @@ class Daemon final : public WorkerDaemon, private ControlHandler {
     HttpServerOptions http;
     http.listen = flags_.http_listen;
     http.public_metrics = tls_ == nullptr || flags_.public_metrics;
-    http.metrics = [this](MetricsFormat format) {
+    http.metrics = [this] {
       RefreshMetrics();
-      return metrics_->Text(format);
+      return metrics_->Text();
     };
     http.live = [] { return absl::OkStatus(); };
     http.ready = [this] { return Ready(); };

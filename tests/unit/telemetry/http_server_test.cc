@@ -65,9 +65,7 @@ std::unique_ptr<HttpServer> Start(
     absl::Duration patience = absl::Seconds(1)) {
   HttpServerOptions options;
   options.patience = patience;
-  options.metrics = [](MetricsFormat format) {
-    return std::string(format == MetricsFormat::kText ? "some_metric 1\n" : "# EOF\n");
-  };
+  options.metrics = [] { return "some_metric 1\n"; };
   options.live = [] { return absl::OkStatus(); };
   options.ready = std::move(ready);
   auto server = StartHttpServer(std::move(options));
@@ -87,7 +85,7 @@ TEST(HttpServer, ServesMetricsInTextFormatOnAFreePort) {
 
 TEST(HttpServer, AsksTheDaemonForWhatItDoesNotKnow) {
   HttpServerOptions options;
-  options.metrics = [](MetricsFormat) { return "some_metric 1\n"; };
+  options.metrics = [] { return "some_metric 1\n"; };
   options.pages = [](const HttpRequest& request) {
     HttpReply reply;
     reply.code = request.if_none_match == "\"1\"" ? 304 : 200;
@@ -120,39 +118,11 @@ TEST(HttpServer, AsksTheDaemonForWhatItDoesNotKnow) {
   EXPECT_THAT(Get(port, "/a", "POST"), StartsWith("HTTP/1.1 405 "));
 }
 
-TEST(HttpServer, ServesOpenMetricsToWhoAsksForIt) {
+TEST(HttpServer, AScraperThatPrefersOpenMetricsGetsText) {
   auto server = Start();
-  const std::string open = Get(server->port(), "/metrics", "GET",
-                               "Accept: application/openmetrics-text; version=1.0.0\r\n");
-  EXPECT_THAT(open, HasSubstr("Content-Type: application/openmetrics-text; version=1.0.0; "
-                              "charset=utf-8\r\n"));
-  EXPECT_THAT(open, HasSubstr("Vary: Accept\r\n"));
-  EXPECT_THAT(open, EndsWith("\r\n\r\n# EOF\n"));
-  EXPECT_THAT(Get(server->port(), "/metrics", "GET", "Accept: text/html, */*;q=0.8\r\n"),
+  EXPECT_THAT(Get(server->port(), "/metrics", "GET",
+                  "Accept: application/openmetrics-text;version=1.0.0,text/plain;q=0.5\r\n"),
               HasSubstr("Content-Type: text/plain; version=0.0.4"));
-}
-
-TEST(MetricsFormat, IsWhatTheScraperPrefers) {
-  const std::string prometheus_2 =
-      "application/openmetrics-text;version=1.0.0,application/"
-      "openmetrics-text;version=0.0.1;q=0.75,"
-      "text/plain;version=0.0.4;q=0.5,*/*;q=0.1";
-  const std::string prometheus_3 =
-      "application/openmetrics-text;version=1.0.0;escaping=allow-utf-8;q=0.5,"
-      "application/openmetrics-text;version=0.0.1;q=0.4,text/plain;version=1.0.0;q=0.3,"
-      "text/plain;version=0.0.4;q=0.2,*/*;q=0.1";
-  for (const std::string& accept :
-       {prometheus_2, prometheus_3, std::string("application/openmetrics-text"),
-        std::string("Application/OpenMetrics-Text ; Version=\"1.0.0\" ; Q=0.1")}) {
-    EXPECT_EQ(NegotiateMetricsFormat(accept), MetricsFormat::kOpenMetrics) << accept;
-  }
-  for (const char* accept :
-       {"", "*/*", "text/plain", "text/html,application/xml;q=0.9,*/*;q=0.8",
-        "application/openmetrics-text;version=0.0.1", "application/openmetrics-text;q=0",
-        "application/openmetrics-text;q=nonsense", "application/openmetrics-text;version=2.0.0",
-        "application/openmetrics-text;q=0.3,text/plain;version=0.0.4;q=0.9", ";;,,;q=,=", "q=1"}) {
-    EXPECT_EQ(NegotiateMetricsFormat(accept), MetricsFormat::kText) << accept;
-  }
 }
 
 TEST(HttpServer, ProbesTellTheState) {
@@ -235,7 +205,7 @@ TEST(HttpServer, ProbesDoNotWaitForPages) {
 TEST(HttpServer, ALongPageReachesASlowReaderWhole) {
   const std::string page = absl::StrCat(std::string(100000, 'x'), "end");
   HttpServerOptions options;
-  options.metrics = [&](MetricsFormat) { return page; };
+  options.metrics = [&] { return page; };
   auto server = StartHttpServer(std::move(options));
   ASSERT_TRUE(server.ok()) << server.status();
   const int fd = Connect((*server)->port());

@@ -34,8 +34,7 @@ std::vector<std::string> LinesAfter(absl::string_view prefix, const std::string&
 std::vector<std::string> Relayed(const std::string& encoded) {
   const WorkerMetricsReport report = {"w0", "new", "old", encoded};
   const auto coordinator = PrometheusSink::Make(MetricSide::kCoordinator);
-  return LinesAfter("gossipgrad_relayed_",
-                    coordinator->Text(MetricsFormat::kOpenMetrics, {report}));
+  return LinesAfter("gossipgrad_relayed_", coordinator->Text({report}));
 }
 
 TEST(MetricsRelay, EverySeriesArrivesWithItsValue) {
@@ -47,7 +46,7 @@ TEST(MetricsRelay, EverySeriesArrivesWithItsValue) {
     worker->Set(GaugeId::kLoss, std::numeric_limits<double>::quiet_NaN());
     worker->Set(GaugeId::kScriptValue, -std::numeric_limits<double>::infinity(), R"(a"b\ü)");
   }
-  const std::string page = worker->Text(MetricsFormat::kOpenMetrics);
+  const std::string page = worker->Text();
   const std::vector<std::string> own = LinesAfter("gossipgrad_", page);
   const std::vector<std::string> relayed = Relayed(worker->Report());
   EXPECT_EQ(relayed.size(), own.size() + LinesAfter("process_", page).size());
