@@ -498,6 +498,7 @@ struct GatheredLosses {
 struct SharedView {
   std::shared_ptr<const View> view;
   std::shared_ptr<const ExchangeTuning> tuning;
+  uint64_t first_epoch = 0;  // no member has begun the view before this one; 0 = not known
   friend bool operator==(const SharedView&, const SharedView&) { return true; }
 };
 

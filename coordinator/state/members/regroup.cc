@@ -2,6 +2,7 @@
 #include "coordinator/state/members/regroup.h"
 
 #include <algorithm>
+#include <limits>
 #include <optional>
 #include <set>
 #include <utility>
@@ -68,16 +69,27 @@ Decision GoOnWithLargestSide(const ClusterState& state, const Job& job, absl::Ti
   return decision;
 }
 
+// A report from an earlier view may be ahead of where this one began.
+uint64_t EpochReachedBy(const Job& job, const JobMember& member) {
+  const bool is_known = member.pace.entered.has_value() && member.progress.epoch >= 0;
+  return is_known ? static_cast<uint64_t>(std::min(member.progress.epoch, 1e15))
+                  : job.shared.first_epoch;
+}
+
+uint64_t OldestEpochOfMembers(const Job& job) {
+  uint64_t oldest = std::numeric_limits<uint64_t>::max();
+  for (const Rank rank : Remaining(job, -1))
+    oldest = std::min(oldest, EpochReachedBy(job, job.members[rank]));
+  return oldest;
+}
+
 // Without the sample ring nothing tells workers that one of them has not finished an epoch.
 std::optional<uint64_t> EpochToReopen(const Job& job, const LeaverTable& leavers) {
   std::optional<uint64_t> oldest;
   if (!job.tuning.exchange.no_wait() && !job.tuning.exchange.ring_paused) return oldest;
   for (const Rank rank : Remaining(job, -1)) {
     if (leavers[rank] == nullptr) continue;
-    const JobMember& member = job.members[rank];
-    // A report from an earlier view may be ahead of where this one began.
-    const bool known = member.pace.entered.has_value() && member.progress.epoch >= 0;
-    const auto epoch = known ? static_cast<uint64_t>(std::min(member.progress.epoch, 1e15)) : 0;
+    const uint64_t epoch = EpochReachedBy(job, job.members[rank]);
     oldest = std::min(oldest.value_or(epoch), epoch);
   }
   return oldest;
@@ -114,7 +126,8 @@ Decision Regroup(const ClusterState& state, const Job& job, const Regrouping& ho
   Decision decision;
   decision.job_id = job.id;
   decision.log.push_back(absl::StrCat(Describe(job), ": ", regrouped.message));
-  const SharedView shared = ShareView(regrouped.view, members, regrouped.tuning.exchange);
+  SharedView shared = ShareView(regrouped.view, members, regrouped.tuning.exchange);
+  shared.first_epoch = OldestEpochOfMembers(job);
   regrouped.shared = shared;
   decision.events.push_back(std::move(regrouped));
   if (size == 0) return Then(decision, Conclude(state, JobAfter(state, job, decision.events), now));

@@ -395,6 +395,19 @@ TEST(TuningPrice, TheLossGapIsThatOfTheQualityBenchmark) {
   EXPECT_NEAR(gap({.algorithm = "sign-mean"}), 0.049, 0.01);
 }
 
+TEST_F(TuningTest, ASecondLossReopensNoEarlierEpochThanTheFirst) {
+  spec_.train.epochs = 100;
+  StartWithStraggler();
+  Train(100);
+  ASSERT_TRUE(tuning().no_wait());
+  Feed(input::WorkerLeaving{From(workers_[1]), "preempted"});
+  const std::optional<uint64_t> first = sent_.back().reopen_epoch;
+  ASSERT_GE(first, 3u);
+  Feed(input::WorkerLeaving{From(workers_[2]), "preempted"});
+  EXPECT_GE(sent_.back().reopen_epoch, *first - 1);
+  EXPECT_LE(sent_.back().reopen_epoch, first);
+}
+
 TEST_F(TuningTest, FreshPartnersHideAllButTheUpdate) {
   spec_ = Tuned(spec_, {.encoding = "int8", .partners = 2, .payload = "weights-momentum"});
   SetLink(1000, 0);
