@@ -126,7 +126,8 @@ class ByHand(ClusterTest):
             cluster.process_of["w1"].send_signal(signal.SIGCONT)
             self.wait_for_members(cluster, ["w0", "w1", "w2"])
             self.wait_for_steps(cluster, ["w0", "w1", "w2"])
-            self.assertIn("ModelMerged", [event["reason"] for event in self.status(cluster)["events"]])
+            merges = [event["message"] for event in self.status(cluster)["events"] if event["reason"] == "ModelMerged"]
+            self.assertRegex(merges[0], r"at step [1-9]")
 
     def test_who_is_gone_with_the_coordinator_does_not_hold_the_others_up(self):
         with self.with_short_leases(3, "--comeback-seconds", "600") as cluster:

@@ -296,7 +296,7 @@ absl::Status Trainer::Enter() {
     if (const double distance = entry_->merged_distance(); distance >= 0) {
       view_.metrics->Set(GaugeId::kGossipPartnerDistance, distance);
       view_.reporter->OnIncident(
-          {.step = 0,
+          {.step = state_.step,
            .partner = view_.rank,
            .worker_id = "",
            .reason = IncidentKind::kMerged,

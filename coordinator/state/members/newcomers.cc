@@ -303,9 +303,8 @@ Decision Admit(const ClusterState& state, absl::Time now) {
         break;
       }
       how.newcomers.push_back(newcomer.member.worker);
-      names.push_back(
-          absl::StrCat(Introduce(newcomer.member.worker),
-                       newcomer.returns ? ", with the progress it made on its own," : ""));
+      names.push_back(absl::StrCat(Introduce(newcomer.member.worker),
+                                   newcomer.returns ? " (back with its own progress)" : ""));
       first = std::min(first, newcomer.since);
       last = std::max(last, newcomer.since);
     }
