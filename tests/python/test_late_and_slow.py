@@ -2,6 +2,7 @@
 """A worker that comes late gets the results of the set-up, and a slow checkpoint costs no exchange."""
 
 import json
+import signal
 import sys
 
 import pytest
@@ -75,3 +76,22 @@ def test_nobody_skips_an_exchange_while_rank_0_copies_its_state(team):
     (checkpoint, *_) = wait_for(lambda: team.status("job")["checkpoints"], "a checkpoint", every=0.3)
     wait_for(lambda: team.status("job")["progress"]["step"] > checkpoint["step"] + 20, "more steps", every=0.3)
     assert [worker["skipped_exchanges"] for worker in team.status("job")["workers"]] == [0] * 4
+
+
+def test_a_worker_that_was_frozen_at_the_end_of_a_round_continues(team):
+    for name in "box0", "box1":
+        team.add_worker(name)
+    script = ROOT / "tests/python/scripts/frozen_at_round_end.py"
+    team.submit("job", [sys.executable, script, team.project], "--workers", 2)
+    wait_for((team.project / "waiting").exists, "the end of the first round")
+    team.process_of["box1"].send_signal(signal.SIGSTOP)
+    (team.project / "go").touch()
+    wait_for(lambda: team.events("job", "WorkerLost"), "the loss", every=0.3)
+    lost_at = team.status("job")["progress"]["step"]
+    wait_for(lambda: team.status("job")["progress"]["step"] > lost_at + 10, "the next round", every=0.3)
+    team.process_of["box1"].send_signal(signal.SIGCONT)
+    wait_for(lambda: team.events("job", "WorkerJoined"), "its return", every=0.3)
+    (team.project / "stop").touch()
+    team.ggctl("wait", "job", "--timeout=2m")
+    assert "VersionError" not in team.ggctl("logs", "job")
+    assert team.status("job")["reason"] == "finished on 2 workers"

@@ -51,6 +51,16 @@ absl::Status RoundEnd::Run() {
   return absl::OkStatus();
 }
 
+absl::Status RoundEnd::LeaveMissedEnd() {
+  ScriptSession& script = shared_.script;
+  while (script.parked_in(ScriptRequest::kGather)) {
+    GG_RETURN_IF_ERROR(script.Answer(
+        AloneAnswer("the others have ended that round while this worker was cut off")));
+    GG_RETURN_IF_ERROR(script.Await(shared_.context.may_finish));
+  }
+  return absl::OkStatus();
+}
+
 absl::Status RoundEnd::Average() {
   if (shared_.alone()) return absl::OkStatus();
   // Only time tells a hang from a long compilation, so the user learns what is being waited for.

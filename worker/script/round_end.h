@@ -27,6 +27,9 @@ class RoundEnd {
 
   // Ends the reader's epoch, unless it has done so.
   absl::Status Run();
+  // Before each step. A script that was cut off may still be at the end of a round that the others
+  // have left, and is led through the rest of it alone.
+  absl::Status LeaveMissedEnd();
 
  private:
   absl::Status Average();

@@ -116,6 +116,7 @@ class ScriptStepper final : public Stepper {
   }
 
   absl::StatusOr<StepOutcome> Step(uint64_t position) override {
+    if (round_end_.has_value()) GG_RETURN_IF_ERROR(round_end_->LeaveMissedEnd());
     if (script_.request().keys.contains("leaving")) {
       return WithCause(absl::AbortedError("the script has left its loop after SIGTERM"),
                        ErrorCause::kLeaving);

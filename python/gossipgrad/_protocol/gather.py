@@ -51,6 +51,7 @@ class Gathers:
         while True:
             answer = self.plain({"call": call, "value": value, "settled": self._settled if helps else None}) or []
             parts = [part for part in answer if part]
+            self.came_late = not answer
             values = next((p["settled"][1] for p in parts if p["settled"] and p["settled"][0] == call), None)
             if values is None and any(part["call"] and part["call"] != call for part in parts):
                 ahead = [part for part in parts if part["call"] and part["call"] > call]
