@@ -40,6 +40,12 @@ class ReleasedTest(ClusterTest):
             # The releases show the last start, and none while a job is paused.
             if last_start := expected.pop("/status/started"):
                 self.assertLessEqual(found["/status/started"], last_start, job)
+            # The migration turns these keys into the record of chosen fields, and a DDP job shows the algorithm that it runs.
+            for key in "use_job_seed", "use_step_timeout", "step_gaps":
+                if expected.pop(f"/spec/script/{key}", False):
+                    self.assertTrue(any(path.startswith("/spec/chosen/") for path in found), job)
+            if expected.get("/spec/script/ddp"):
+                expected["/spec/exchange/algorithm"] = "allreduce"
             changed = {path: (value, found.get(path)) for path, value in expected.items() if found.get(path) != value}
             self.assertEqual(changed, {}, job)
         self.assertEqual((team.pull("done") / "model.pt").read_text(), "weights\n")
@@ -118,6 +124,8 @@ class AllReleases(ReleasedTest):
     def use_history(self, team):
         team.open()
         team.ggctl("cancel", "waiting")
+        # saver.py stands in for the Python package, so today's replaces the one in the job's upload.
+        team.environment |= {"PYTHONSAFEPATH": "1", "PYTHONPATH": str(FIXTURES.parent / "programs")}
         team.add_worker("box2")
         (team.directory / "box2/finish").touch()
         team.ggctl("resume", "history")
