@@ -126,11 +126,14 @@ absl::StatusOr<std::unique_ptr<Workload>> MakeScript(const ScriptHost& host,
 absl::StatusOr<std::unique_ptr<Workload>> MakeEngine(const WorkloadRequest& request) {
   const JobSpec& spec = request.spec;
   Logger& log = *request.parts.log;
+  const bool resumes = request.joins || request.view > 1 || !spec.checkpoint.resume_from.empty() ||
+                       !spec.checkpoint.resume_job.empty();
   GG_ASSIGN_OR_RETURN(OpenedData data,
                       OpenData(spec.data, {.seed = spec.train.seed,
                                            .cache_dir = request.parts.cache_dir,
                                            .float_targets = spec.model.loss != ModelSpec().loss,
                                            .squared_error = spec.model.loss == "mean-squared-error",
+                                           .resumes = resumes,
                                            .may_continue = request.may_continue}));
   GG_RETURN_IF_ERROR(RefuseLeak(spec.data, data));
   for (const DataWarning& warning : data.warnings) {
