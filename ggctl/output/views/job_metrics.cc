@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_replace.h"
+#include "core/csv_cell.h"
 #include "core/status.h"
 #include "ggctl/jobfile/job_file.h"
 #include "ggctl/output/advice.h"
@@ -248,7 +249,7 @@ absl::Status KeepMetrics(const std::vector<std::string>& names, JobMetrics* metr
 
 std::string MetricsToCsv(const JobMetrics& metrics) {
   std::string out = "time,step";
-  for (const Metric& metric : metrics.metrics) absl::StrAppend(&out, ",", metric.name);
+  for (const Metric& metric : metrics.metrics) absl::StrAppend(&out, ",", CsvCell(metric.name));
   out += '\n';
   for (const JobMetrics::Point& point : metrics.points) {
     absl::StrAppend(&out, TimeText(point.time), ",", point.step);

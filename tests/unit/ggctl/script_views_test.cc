@@ -126,6 +126,8 @@ TEST(ScriptViewsTest, Metrics) {
               AllOf(HasSubstr("script/reward"), HasSubstr("script/step")));
   ASSERT_TRUE(KeepMetrics({"loss", "reward", "logged/step", "steps_per_second"}, &metrics).ok());
   EXPECT_THAT(MetricsToCsv(metrics), HasSubstr(",50,,-3.5,7,2.5\n"));
+  metrics.metrics[0].name = "=a,b";
+  EXPECT_THAT(MetricsToCsv(metrics), HasSubstr("time,step,\"'=a,b\","));
 }
 
 TEST(ScriptViewsTest, Report) {
