@@ -40,7 +40,7 @@ class ReleasedTest(ClusterTest):
             # The releases show the last start, and none while a job is paused.
             if last_start := expected.pop("/status/started"):
                 self.assertLessEqual(found["/status/started"], last_start, job)
-            # The migration turns these keys into the record of chosen fields, and a DDP job shows the algorithm that it runs.
+            # The migration turns these keys into the record of chosen fields, and gives a DDP job its true algorithm.
             for key in "use_job_seed", "use_step_timeout", "step_gaps":
                 if expected.pop(f"/spec/script/{key}", False):
                     self.assertTrue(any(path.startswith("/spec/chosen/") for path in found), job)

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "core/rng.h"
 #include "security/view_keyring.h"
 #include "tests/support/fake_clock.h"
 
@@ -99,7 +100,10 @@ struct StuckPort final : WorkerPort {
 TEST(Sessions, FewViewsAreInFlightAndNoCommandOvertakesOne) {
   using gossipgrad::v1::CoordinatorMessage;
   ViewedJob large(1, 0, 99);
-  for (gg::Member& member : large.view.members) member.address.assign(5000, 'x');
+  Rng rng(1, "addresses", 0);  // Random digits keep the packed view at about 500 KB.
+  for (gg::Member& member : large.view.members) {
+    for (int i = 0; i < 600; ++i) absl::StrAppend(&member.address, absl::Hex(rng.NextU64()));
+  }
   const auto view = WireViews("").Of(large.job, large.view);
   FakeClock clock;
   Sessions sessions("c", {}, &clock);

@@ -119,7 +119,7 @@ TEST(EventCodecTest, AStateOfANewerVersionIsRefused) {
 }
 
 TEST(EventCodecTest, AChangeOfANewerVersionIsRefused) {
-  for (const int change : {0, 6}) {
+  for (const int change : {0, 7}) {
     gossipgrad::store::StoredEvent stored;
     stored.set_version(kStoredEventVersion);
     stored.mutable_regrouped()->set_change(change);
