@@ -7,9 +7,9 @@
 #include <array>
 #include <cerrno>
 #include <cstdint>
-#include <string_view>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "core/status.h"
 #include "core/utf8.h"
@@ -18,7 +18,7 @@ namespace gg {
 namespace {
 
 // The mark of UTF-32LE begins with that of UTF-16LE.
-constexpr std::pair<std::string_view, const char*> kByteOrderMarks[] = {
+constexpr std::pair<absl::string_view, const char*> kByteOrderMarks[] = {
     {"\xEF\xBB\xBF", ""},
     {{"\xFF\xFE\0\0", 4}, "UTF-32LE"},
     {{"\0\0\xFE\xFF", 4}, "UTF-32BE"},
@@ -61,7 +61,7 @@ absl::StatusOr<std::string> ConvertToUtf8(std::string bytes, const std::string& 
 
 absl::StatusOr<std::string> DecodeText(std::string bytes, std::string encoding) {
   for (const auto& [mark, marked] : kByteOrderMarks) {
-    if (!bytes.starts_with(mark)) continue;
+    if (!absl::StartsWith(bytes, mark)) continue;
     bytes.erase(0, mark.size());
     encoding = marked;
     break;
