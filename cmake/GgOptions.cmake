@@ -2,7 +2,7 @@
 # Build options and the compile settings that every target shares.
 option(GG_BUILD_TESTS "Build the tests" ON)
 set(GG_SANITIZE "" CACHE STRING "Sanitizers, comma separated: 'address,undefined' or 'thread'")
-option(GG_LIBFUZZER "Instrument everything for libFuzzer, and link the fuzz targets with it (clang only)" OFF)
+option(GG_LIBFUZZER "Instrument the libraries for libFuzzer, and link the fuzz targets with it (clang only)" OFF)
 option(GG_TSAN_GRPC "Let ThreadSanitizer see also what uses gRPC and protobuf" OFF)
 set(GG_WITH_ONEDNN AUTO CACHE STRING "CPU device on oneDNN: AUTO, ON or OFF")
 set(GG_WITH_CUDA AUTO CACHE STRING "NVIDIA device: AUTO (where CUDA 12 or later and cuDNN 9 are), ON or OFF")
@@ -101,6 +101,9 @@ if(GG_LIBFUZZER)
     message(FATAL_ERROR "GG_LIBFUZZER=ON needs clang; this is ${CMAKE_CXX_COMPILER_ID}")
   endif()
   # libFuzzer steers by coverage, so the libraries with the parsers must report theirs.
-  target_compile_options(gg_compile_settings INTERFACE $<$<COMPILE_LANGUAGE:CXX>:-fsanitize=fuzzer-no-link>)
+  # The depth of the stack is left out, because it varies with the stack's address from run to run.
+  set(coverage -fsanitize=fuzzer-no-link -fno-sanitize-coverage=stack-depth
+      "-fsanitize-coverage-allowlist=${PROJECT_SOURCE_DIR}/tests/fuzz/instrumented.txt")
+  target_compile_options(gg_compile_settings INTERFACE "$<$<COMPILE_LANGUAGE:CXX>:${coverage}>")
   target_link_options(gg_compile_settings INTERFACE -fsanitize=fuzzer-no-link)
 endif()
