@@ -48,7 +48,7 @@ def test_a_job_that_resumes_on_other_machines_agrees_on_the_same_value_and_gathe
         team.kill(name)
     for name in "box2", "box3":
         team.add_worker(name)
-    wait_for(lambda: team.events("job", "Resized"), "the resume", every=0.3)
+    wait_for(lambda: len(team.events("job", "Running")) == 2, "the resume", every=0.3)
     first, second = (json.loads(path.read_text()) for path in team.project.glob("results-*"))
     assert first == second
     assert first[0] == agreed
