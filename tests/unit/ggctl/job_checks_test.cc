@@ -110,7 +110,7 @@ TEST_F(JobChecksTest, AGraphIsForTheWorkersOfTheJob) {
 TEST_F(JobChecksTest, AGraphThatIsElsewhereIsNotLookedAt) {
   spec_.exchange.schedule = "graph";
   spec_.exchange.graph_file = (folder_ / "none").string();
-  EXPECT_THAT(Only(Here().errors), HasSubstr("none: No such file"));
+  EXPECT_THAT(Only(Here().errors), HasSubstr("none: cannot be opened: No such file"));
   EXPECT_THAT(Elsewhere().errors, IsEmpty());
   EXPECT_THAT(Only(Elsewhere().warnings), HasSubstr("were not checked"));
   spec_.exchange.graph_file = folder_.string();
