@@ -46,6 +46,7 @@ def test_a_job_that_resumes_on_other_machines_agrees_on_the_same_value_and_gathe
         path.unlink()
     for name in "box0", "box1":
         team.kill(name)
+    wait_for(lambda: team.status("job")["state"] == "Pending", "the loss of both", every=0.3)
     for name in "box2", "box3":
         team.add_worker(name)
     wait_for(lambda: len(team.events("job", "Running")) == 2, "the resume", every=0.3)
@@ -72,7 +73,7 @@ def test_a_late_worker_refuses_a_large_value_that_differs():
 
 
 def test_nobody_skips_an_exchange_while_rank_0_copies_its_state(team):
-    start(team, 4, 4, exchange__deadline_seconds=3, exchange__adaptive_deadline="false")
+    start(team, 4, 6, exchange__adaptive_deadline="false")
     (checkpoint, *_) = wait_for(lambda: team.status("job")["checkpoints"], "a checkpoint", every=0.3)
     wait_for(lambda: team.status("job")["progress"]["step"] > checkpoint["step"] + 20, "more steps", every=0.3)
     assert [worker["skipped_exchanges"] for worker in team.status("job")["workers"]] == [0] * 4
