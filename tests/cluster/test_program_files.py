@@ -41,7 +41,7 @@ class ProgramFiles(ClusterTest):
         self.team.submit("run", [sys.executable, "run.py", self.end], "--ddp", *flags, **fields)
 
     def await_save(self):
-        wait_for(lambda: any(each.get("uploaded") for each in self.team.status("run")["checkpoints"]), "a save", every=0.2)
+        wait_for(lambda: any(each.get("uploaded") for each in self.team.status("run")["checkpoints"]), "a save")
 
     def pulled_names(self):
         self.team.ggctl("model", "pull", "run")
