@@ -245,7 +245,8 @@ class RoleAssigner {
     if (!sheet_.has_header() && texts.size() == 1) return {texts, "it alone holds text"};
     const Columns own = among([&](size_t c) { return c < sheet_.own_columns(); });
     if (own.empty() || (reads_names_ && profiles_[own.back()].constant)) return {};
-    return {{own.back()}, "it is the last"};
+    const bool is_last = own.back() + 1 == sheet_.own_columns();
+    return {{own.back()}, is_last ? "it is the last" : "it is the last that can be one"};
   }
 
   absl::StatusOr<Columns> FindAnswers() {

@@ -77,7 +77,7 @@ absl::StatusOr<std::vector<std::string>> ImagesAt(const std::string& path,
   if (!images.empty()) return images;
   return absl::NotFoundError(absl::StrCat(path, ": found no images; the directory ",
                                           DescribeContent(path),
-                                          "; for an array or a table, name its file"));
+                                          "; name the file of an array, or all files of a table"));
 }
 
 absl::StatusOr<std::shared_ptr<const Dataset>> OpenImageInputs(
