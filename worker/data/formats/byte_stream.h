@@ -20,7 +20,7 @@
 #include "absl/types/span.h"
 #include "worker/data/formats/cache_file.h"
 
-struct gzFile_s;
+struct gzFile_s;  // NOLINT(readability-identifier-naming): the name is zlib's.
 
 namespace gg {
 
