@@ -67,6 +67,12 @@ TEST(JobSpecCodecTest, EveryFieldOfTheMessageSurvivesTheRoundTrip) {
     Rng rng(7, "codec", round);
     v1::JobSpec proto;
     FillAll(rng, &proto);
+    // Only stored jobs have these, and UpgradeStoredSpec turns them into `chosen`.
+    proto.mutable_exchange()->clear_tune_except();
+    proto.mutable_script()->clear_use_job_seed();
+    proto.mutable_script()->clear_step_gaps();
+    proto.mutable_script()->clear_use_step_timeout();
+    proto.set_chosen(0, round % 2 == 0 ? "train.seed" : "exchange.encoding");
     // A statistic is either one number or a list.
     v1::DataSpec& data = *proto.mutable_data();
     round % 2 == 0 ? data.clear_mean() : data.clear_channel_mean();
