@@ -236,7 +236,9 @@ class DdpRun {
         script_->Greet({{"ddp", true}, {"traits", job_.spec.script.mismatch != "ignore"}}));
     for (;;) {
       GG_ASSIGN_OR_RETURN(ScriptFrame request, script_->NextFrame());
-      if (request.keys["version"] != kScriptProtocolVersion) return RefusePackage();
+      const bool needs_version = request.op != "next" || request.keys.contains("version");
+      if (needs_version && request.keys["version"] != kScriptProtocolVersion)
+        return RefusePackage();
       for (const std::string& warning : script_->TakeWarnings())
         ReportIncident(job_, IncidentKind::kScript, warning);
       if (request.op == "finish") return absl::OkStatus();
