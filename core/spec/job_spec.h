@@ -126,7 +126,7 @@ struct ExchangeSpec {
   int64_t average_every = 0;          // exact average over all workers every N steps; 0 = never
   double deadline_seconds =
       5.0;  // how long a step waits for its partner at most before it goes on without it
-  bool adaptive_deadline = true;  // gossip-grad stops waiting for partners while it has a straggler
+  bool adaptive_deadline = true;  // samples go by speed, and a worker that only slows is set aside
   int64_t period = 0;  // steps between averages of methods that have a period; 0 = the method's own
   double local_from_epoch = 0;      // local-sgd: average after every step before this epoch
   std::string collective = "auto";  // auto | ring | halving-doubling | recursive-doubling
@@ -159,9 +159,9 @@ struct ExchangeSpec {
 // How one view of a job departs from its spec, as the coordinator has decided from what the workers
 // measure. Empty values leave the job's. docs/protocols.md#tuning.
 struct ExchangeTuning {
-  static constexpr int64_t kFullShare = 64;
-  // By rank, 1 .. kFullShare, which the fastest has: each reads samples in this proportion, and none
-  // waits for another. Empty: lock step.
+  static constexpr int64_t kFullShare = 1024;
+  // By rank, 1 .. kFullShare: the speeds by which a step's samples are divided (core/shares.h).
+  // Empty: equal ones.
   std::vector<int64_t> shares = {};
   std::string overlap = {};
   std::string encoding = {};
@@ -171,7 +171,6 @@ struct ExchangeTuning {
   int64_t partners = 0;
   std::string algorithm = {};
   std::string payload = {};
-  bool no_wait() const { return !shares.empty(); }
   friend bool operator==(const ExchangeTuning&, const ExchangeTuning&) = default;
 };
 

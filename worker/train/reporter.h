@@ -12,6 +12,7 @@
 
 #include "absl/status/status.h"
 #include "core/schedule/schedule.h"
+#include "core/shares.h"
 #include "worker/exchange/exchange.h"
 #include "worker/exchange/health/link_probe.h"
 
@@ -25,6 +26,15 @@ struct Pairing {
   uint64_t seed = 0;  // of the schedule
   uint64_t first_step = 0;
   uint64_t round = 0;
+};
+
+// As gossipgrad.v1.Sharing.
+struct Sharing {
+  int64_t samples = 0;
+  int64_t batch = 0;
+  ShareRule rule = {};
+  uint64_t held_until = 0;
+  bool draws_own_batches = false;
 };
 
 struct TrainProgress {
@@ -55,6 +65,7 @@ struct TrainProgress {
   double evaluation_ratio = 0;                    // likewise
   double signs_seconds = 0;                       // likewise
   bool has_rare_rows = false;                     // likewise
+  Sharing sharing = {};
 };
 
 struct EpochSummary {

@@ -32,6 +32,7 @@
 #include "core/clock.h"
 #include "core/ids.h"
 #include "core/metrics/sink.h"
+#include "core/shares.h"
 #include "core/spec/exchange/signs.h"
 #include "core/spec/job_spec.h"
 #include "kernels/device.h"
@@ -57,7 +58,7 @@ struct ViewContext {
   JobSpec spec;
   int size = 1;
   Rank rank = 0;
-  std::vector<int64_t> batches = {};  // by rank; empty: the workload's batch size everywhere
+  std::vector<int64_t> batches = {};  // the largest, by rank; empty: the workload's everywhere
   PeerGroup* group = nullptr;         // may be null when size is 1
   std::string transport = {};         // name of what `group` runs over, for the metrics
   Clock* clock = nullptr;
@@ -69,6 +70,7 @@ struct ViewContext {
   uint64_t number = 0;         // of the view
   ExchangeTuning tuning = {};  // `spec` has it applied
   ExchangePlan exchange = {};  // the trainer resolves it
+  std::vector<int64_t> samples = {};  // of a step, by rank; the trainer divides them
 };
 
 // What the trainer lends to its stepper.
@@ -90,10 +92,7 @@ struct StepperContext {
 };
 
 struct EpochShare {
-  uint64_t steps = 0;  // positions that are left, the last ones of the epoch; equal on all members
-  // The steps that this worker takes for them, at least 1 if there are any. Another number only with
-  // ExchangeTuning::shares: its steps are then spread evenly, so that positions repeat or are skipped.
-  uint64_t own_steps = steps;
+  uint64_t steps = 0;  // that are left, the last ones of the epoch; equal on all members
   // In a short last epoch, `steps` count back from the end of the run instead of being cut there.
   bool exact = false;
 };
@@ -143,6 +142,8 @@ class Stepper {
   virtual absl::Status CheckWeights() { return absl::OkStatus(); }
   // Brings StepperContext::state up to date before it is reported or stored.
   virtual void UpdateState() {}
+  // The step before which the workload needs its present samples per step; 0 if it does not.
+  virtual uint64_t HeldUntil() const { return 0; }
   // The view ends after the present step: peers are not waited for. From any thread.
   virtual void StopWaiting() {}
 };
@@ -154,7 +155,7 @@ struct WorkloadFacts {
   uint64_t model_file = 0;         // 0 = there is none
   bool starts_unequal = false;     // initial weights may differ, so a run begins with rank 0's
   bool sends_16_bits = false;      // as gossipgrad.v1.Prepared
-  bool prefers_lock_step = false;  // only a straggler is a reason to share the samples by speed
+  bool draws_own_batches = false;  // as gossipgrad.v1.Sharing
   int compute_pid = 0;             // the process that computes; 0 = the job thread does
   bool relocates = false;  // it checks a checkpoint's data itself, and its epochs may be others
   uint32_t training = 0;   // how many the script has ended before this one
@@ -174,15 +175,20 @@ class Workload {
   virtual ParamArena& arena() = 0;
   virtual Stream& stream() = 0;         // where gradients are computed
   virtual int64_t samples() const = 0;  // of an epoch
-  virtual int64_t batch_size() const = 0;
+  virtual int64_t batch_size() const = 0;  // the largest, whatever this worker's share is
+  virtual ShareRule share_rule() const = 0;
+  // Before a view's stepper is made: a step has so many samples on this worker. The replica and its
+  // optimizer's state stay, but arena() and stream() may be others afterwards.
+  virtual absl::Status TakeShare(int64_t /*samples*/) { return absl::OkStatus(); }
   virtual WorkloadFacts facts() const = 0;
   // Marks as read what lies before the position at which a new run begins.
   virtual void SkipToStart(Standing& /*all*/) const {}
   // After a training has ended. True: this is now another one, which begins like a new run.
   virtual absl::StatusOr<bool> BeginNextTraining() { return false; }
 
-  // `batches` by rank. kInvalidArgument: it cannot run on these workers; says what to change.
-  virtual absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const = 0;
+  // `samples` of a step, by rank. kInvalidArgument: it cannot run on these workers; says what to
+  // change.
+  virtual absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& samples) const = 0;
   virtual absl::StatusOr<std::unique_ptr<Stepper>> MakeStepper(const StepperContext& context) = 0;
   // Before a view trains. `keep_common` takes equally many numbers on all members, and sets those
   // that differ to 0. `exchange` is that of the view.

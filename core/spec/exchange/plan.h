@@ -80,8 +80,8 @@ bool FixesOnlyPayload(const ExchangeSpec& exchange);
 
 // The job as a view with this tuning runs it.
 JobSpec Tuned(JobSpec spec, const ExchangeTuning& tuning);
-// Whether the job may leave lock step (ExchangeTuning::shares).
-bool MayStopWaiting(const JobSpec& spec);
+// Whether the job may divide its samples by speed (ExchangeTuning::shares).
+bool MayShareBySpeed(const JobSpec& spec);
 // The rest of "tune: auto cannot act ..."; empty if it could.
 absl::string_view TuningObstacle(const JobSpec& spec);
 inline bool IsTunable(const JobSpec& spec) {
