@@ -12,7 +12,7 @@ namespace gg {
 enum class IncidentKind {
   kLate, kLost, kCorrupt, kNonFinite, kNorm, kStale, kQuarantine, kDiverged, kMerged,
   kInterrupted, kResumed, kGroups, kResized, kResumeChanged, kCheckpoint, kModel, kBadRecord,
-  kData, kRdmaLost, kRdmaBack, kRdmaPortLost, kRdmaPortBack, kUnmet, kLockStep, kScript, kUpload,
+  kData, kRdmaLost, kRdmaBack, kRdmaPortLost, kRdmaPortBack, kUnmet, kScript, kUpload,
   kRanks, kUnconfirmed, kNoStep, kStalled, kNeverSaved, kLink, kUnknown
 };
 // clang-format on
@@ -48,7 +48,6 @@ inline constexpr IncidentRow kIncidentRows[] = {
     {IncidentKind::kRdmaPortLost, "rdma-port-lost", "RdmaPortLost"},
     {IncidentKind::kRdmaPortBack, "rdma-port-back", "RdmaPortBack", false},
     {IncidentKind::kUnmet, "unmet"},
-    {IncidentKind::kLockStep, "lock-step", "LockStepNeeded", false},
     {IncidentKind::kScript, "script", "ScriptWarning"},
     {IncidentKind::kUpload, "upload", "UploadFailed"},
     {IncidentKind::kRanks, "ranks", "RanksUnreachable"},

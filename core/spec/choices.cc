@@ -13,8 +13,10 @@ namespace {
 
 // What the record covers beside kTunableFields.
 constexpr absl::string_view kRecordedFields[] = {
+    // Stored and printed jobs list it.
+    "spec.exchange.adaptive_deadline",
     // Workers act on these.
-    "spec.exchange.adaptive_deadline", "spec.script.step_timeout_seconds", "spec.train.seed",
+    "spec.script.step_timeout_seconds", "spec.train.seed",
     // ApplyScriptDefaults and ApplyKeepingDefaults fill these in.
     "spec.checkpoint.every_epochs", "spec.checkpoint.every_steps", "spec.checkpoint.folder",
     "spec.checkpoint.time_share", "spec.checkpoint.upload", "spec.exchange.tune",

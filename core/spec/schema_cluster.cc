@@ -63,11 +63,9 @@ std::vector<Field> ClusterFields() {
             From(0.001, 3600),
             "How long a partner may be silent before a step continues without the exchange."),
       Bool("spec.exchange.adaptive_deadline", GG_REF(exchange.adaptive_deadline),
-           "Leave lock step while the job has a straggler: no worker waits for a partner, and fast "
-           "workers take over the slow one's samples. Unequal workers, or a long round trip under "
-           "`tune`, also end lock step. false, `train.deterministic`, schedule hierarchical and an "
-           "outer optimizer always keep lock step. If a script job sets it to true, `job.steps()` "
-           "may skip and repeat numbers."),
+           "Divide the samples of each step among the workers by their speed, and set aside a "
+           "worker that would only slow the job. With false or `train.deterministic`, the parts "
+           "do not depend on speed, and the slowest worker sets the pace."),
       Int("spec.exchange.bucket_bytes", GG_REF(exchange.bucket_bytes), "bytes", From(0, 1 << 30),
           "Adjacent layers are sent together in buckets of up to this size. 0 = one bucket per "
           "layer."),
@@ -151,10 +149,7 @@ std::vector<Field> ClusterFields() {
       Int("spec.exchange.staleness_bound", GG_REF(exchange.staleness_bound), "steps",
           From(0, kMaxCount),
           "Maximum age of a message in steps. sgp waits for a message at this age; the other "
-          "algorithms reject older ones. 0 = 1 for sgp, no limit for the others. "
-          "gossip-grad applies it only outside lock step: a model that is more than this many "
-          "steps (times `fragments` and `period`) behind its partner's loses its updates and takes "
-          "the partner's values, and 0 = 128."),
+          "algorithms reject older ones. 0 = 1 for sgp, no limit for the others."),
       Float("spec.exchange.norm_limit", GG_REF(exchange.norm_limit), "", From(0, 1e12),
             "Reject received weights whose norm exceeds this multiple of the local norm. 0 = no "
             "limit."),

@@ -39,7 +39,7 @@ absl::string_view InsteadOfEngineField(absl::string_view path) {
       {"spec.optimizer.", "the script makes the optimizer"},
       {"spec.learning_rate.", "the script sets the learning rate"},
       {"spec.train.deterministic",
-       "the script chooses its kernels; to keep lock step and fixed settings, set "
+       "the script chooses its kernels; to keep equal shares and fixed settings, set "
        "exchange.adaptive_deadline to false and exchange.tune to none"},
       {"spec.train.", "the script sets it, in job.loader(), job.steps() or its own loop"},
       {"spec.workers.device", "the script moves its model to a device"}};

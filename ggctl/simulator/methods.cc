@@ -13,6 +13,7 @@
 #include "core/rng.h"
 #include "core/schedule/hybrid_groups.h"
 #include "core/schedule/schedule.h"
+#include "core/shares.h"
 #include "core/spec/exchange/defaults.h"
 #include "core/spec/exchange/fresh.h"
 #include "core/spec/exchange/plan.h"
@@ -62,6 +63,7 @@ class MethodRun {
     step_times_.assign(workers, healthy);
     std::fill_n(step_times_.begin(), stragglers_, healthy * cluster.straggler_slowdown);
     Rng(seed, "simulate/stragglers").Shuffle(absl::MakeSpan(step_times_));
+    if (stragglers_ > 0 && MayShareBySpeed(job_)) ShareBySpeed();
   }
 
   absl::Status AllReduce() { return AverageGradients({{.values = model_.values()}}); }
@@ -144,7 +146,6 @@ class MethodRun {
   }
 
   absl::Status SignMean() {
-    if (StopsWaiting()) Rebalance();
     const int owners = SignOwners(workers_);
     const double strip = SignBytes(static_cast<double>(model_.values())) /
                          static_cast<double>(spec_.fragments) / owners;
@@ -160,14 +161,6 @@ class MethodRun {
 
   absl::Status GossipGrad() {
     const int64_t values = PayloadParts() * model_.values();
-    if (StopsWaiting()) {
-      Rebalance();
-      // docs/protocols.md#no-wait-gossip
-      job_.exchange.average_every = 0;
-      if (spec_.encoding == "topk") job_.exchange.encoding = "int8";
-      // Fresh partners stay in lock step, without the stragglers.
-      if (plan_.fresh_workers == 0) return RunFree(Fragment(values), 2, 1 / (2 * period_));
-    }
     const bool blocking = spec_.overlap == "none";
     if (spec_.fragments > 1 || period_ > 1) {
       return Gossip({{.values = Fragment(values)}}, 1, blocking ? &kBlocking : &kWholeRound);
@@ -247,10 +240,6 @@ class MethodRun {
   }
 
  private:
-  bool StopsWaiting() const {
-    return MayStopWaiting(job_) && stragglers_ > 0 && 2 * stragglers_ <= workers_ &&
-           cluster_.straggler_slowdown >= job_.workers.straggler_factor;
-  }
   bool IsFresh() const { return plan_.fresh_workers > 0; }
   int64_t PayloadParts() const { return plan_.payload == Payload::kWeightsAndMomentum ? 2 : 1; }
   int64_t Fragment(int64_t values) const {
@@ -274,6 +263,24 @@ class MethodRun {
     ComputeTimes compute = {step_times_, cluster_.spread / std::sqrt(steps), seed_};
     for (double& seconds : compute.mean) seconds *= steps;
     return compute;
+  }
+
+  // Divides a step's samples as the workers do.
+  void ShareBySpeed() {
+    const double fastest = std::ranges::min(step_times_);
+    std::vector<int64_t> shares;
+    shares.reserve(step_times_.size());
+    for (const double seconds : step_times_) {
+      shares.push_back(
+          std::max<int64_t>(1, std::llround(ExchangeTuning::kFullShare * fastest / seconds)));
+    }
+    const std::vector<int64_t> samples =
+        SamplesOfStep({.global_batch = cluster_.global_batch, .least_batch = 1},
+                      std::vector<int64_t>(workers_, batch_), shares);
+    for (Rank rank = 0; rank < workers_; ++rank)
+      step_times_[rank] *= static_cast<double>(samples[rank]) / static_cast<double>(batch_);
+    out_.samples_per_step = static_cast<double>(std::reduce(samples.begin(), samples.end()));
+    out_.compute_seconds = cluster_.sample_seconds * out_.samples_per_step / workers_;
   }
 
   // Fast workers take over samples until all need the same time.
@@ -452,7 +459,7 @@ class MethodRun {
 
   const Cluster& cluster_;
   const ModelProfile& model_;
-  JobSpec job_;
+  const JobSpec job_;
   const ExchangeSpec& spec_;
   const int workers_;
   const uint64_t seed_;

@@ -3,8 +3,8 @@ gg_library(worker/exchange
   SRCS norm.cc schedule_of.cc stats.cc
        algorithms/ad_psgd.cc algorithms/allreduce.cc algorithms/cocod.cc algorithms/d_psgd.cc algorithms/easgd.cc
        algorithms/elastic_model.cc algorithms/fresh_gossip.cc algorithms/gosgd.cc algorithms/gossip_grad.cc algorithms/grouped.cc
-       algorithms/local_sgd.cc algorithms/local_steps.cc algorithms/no_wait_gossip.cc algorithms/none.cc algorithms/partner_exchange.cc
-       algorithms/periodic_average.cc algorithms/pull_method.cc algorithms/punctual_gossip.cc algorithms/push_method.cc
+       algorithms/local_sgd.cc algorithms/local_steps.cc algorithms/none.cc algorithms/partner_exchange.cc
+       algorithms/periodic_average.cc algorithms/pull_method.cc algorithms/push_method.cc
        algorithms/reduce_scatter.cc algorithms/registry.cc algorithms/sgp.cc algorithms/sign_mean.cc
        average/averager.cc average/mean_check.cc average/outer_optimizer.cc average/replica_average.cc
        average/piecewise_mean.cc average/resting_weights.cc

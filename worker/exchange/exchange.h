@@ -45,7 +45,7 @@
 
 namespace gg {
 
-class FragmentCodec;
+class MessageCodec;
 class SignReplica;
 struct Parcel;
 namespace fresh {
@@ -107,14 +107,12 @@ struct ExchangeContext {
       0;  // of earlier views, equal on all: periods that outlast a view count them
   // Of this replica in every mean over all workers, relative to the others'; they add up to `size`.
   double weight = 1;
-  std::string transport;        // name of what `group` runs over, for the metrics
-  bool no_wait = false;         // gossip-grad leaves lock step (algorithms/no_wait_gossip.h)
-  std::vector<int64_t> shares;  // as in ExchangeTuning
+  std::string transport;  // name of what `group` runs over, for the metrics
   // Of sign-mean, from the view before. Null: a new one is made on the host.
   std::shared_ptr<SignReplica> sign_replica;
   // If set, gossip-grad mixes the replica through the codecs that it makes, and not in the arena.
-  std::function<absl::StatusOr<std::shared_ptr<FragmentCodec>>(const std::vector<Parcel>&,
-                                                               const std::string& encoding)>
+  std::function<absl::StatusOr<std::shared_ptr<MessageCodec>>(const std::vector<Parcel>&,
+                                                              const std::string& encoding)>
       make_codec;
   // Likewise, with fresh partners.
   std::shared_ptr<fresh::Replica> fresh_replica;
@@ -136,8 +134,6 @@ struct ExchangeContext {
   absl::AnyInvocable<void(const PartnerIncident&)> on_incident;
 
   ExchangePlan plan() const { return PlanOf(spec, size); }
-  // A copy for a second strategy on the same replica, which does not drive the optimizer.
-  ExchangeContext WithoutCallbacks() const;
 };
 
 // How an algorithm in lock step keeps idle or absent workers from holding up the others

@@ -226,7 +226,7 @@ class ScriptStepper final : public Stepper {
                                   {parts.arena->weights(), first, parts.second_moments});
   }
 
-  absl::StatusOr<std::shared_ptr<FragmentCodec>> MakeCodec(const std::vector<Parcel>& parcels,
+  absl::StatusOr<std::shared_ptr<MessageCodec>> MakeCodec(const std::vector<Parcel>& parcels,
                                                            const std::string& encoding,
                                                            uint64_t seed) {
     const ExchangeSpec& spec = view_.spec.exchange;

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <bit>
-#include <utility>
 
 #include "core/spec/exchange/signs.h"
 #include "core/spec/exchange_use.h"
@@ -112,20 +111,7 @@ absl::StatusOr<ExchangePlan> ResolveExchange(const JobSpec& spec, const Exchange
                                              int64_t workers, uint64_t parameters) {
   const JobSpec tuned = Tuned(spec, tuning);
   GG_RETURN_IF_ERROR(ToStatus(ValidateExchange(tuned)));
-  ExchangePlan plan = PlanOf(tuned.exchange, workers, parameters);
-  plan.asynchronous |= tuning.no_wait();
-  return plan;
-}
-
-ExchangePlan OutOfLockStep(ExchangePlan plan, const std::vector<int64_t>& shares, int rank) {
-  const int64_t punctual = std::ranges::count(shares, ExchangeTuning::kFullShare);
-  if (plan.fresh_workers > 0 && punctual > 1 && shares[rank] == ExchangeTuning::kFullShare) {
-    plan.fresh_workers = punctual;
-    return plan;
-  }
-  plan.fresh_workers = 0;
-  if (plan.may_stream) plan.mix_steps *= static_cast<double>(std::exchange(plan.partners, 1));
-  return plan;
+  return PlanOf(tuned.exchange, workers, parameters);
 }
 
 double WorkersToMatch(double mix_steps, int64_t workers) {
@@ -160,21 +146,15 @@ JobSpec Tuned(JobSpec spec, const ExchangeTuning& tuning) {
   if (tuning.fragments > 0) exchange.fragments = tuning.fragments;
   if (tuning.period > 0) exchange.period = tuning.period;
   if (tuning.partners > 0) exchange.partners = tuning.partners;
-  const bool has_one_partner = tuning.no_wait() && PlanOf(exchange).fresh_workers == 0;
-  if (has_one_partner || (spec.train.deterministic && exchange.partners == 0))
-    exchange.partners = 1;
-  // The ring and the average of all would wait for the slowest.
-  if (tuning.ring_paused || tuning.no_wait()) spec.data.exchange = "none";
-  if (tuning.no_wait()) exchange.average_every = 0;
+  if (spec.train.deterministic && exchange.partners == 0) exchange.partners = 1;
+  if (tuning.ring_paused) spec.data.exchange = "none";
   return spec;
 }
 
-bool MayStopWaiting(const JobSpec& spec) {
+bool MayShareBySpeed(const JobSpec& spec) {
   const ExchangeSpec& exchange = spec.exchange;
-  // Groups and outer steps are defined by averages for which their workers wait.
   return exchange.adaptive_deadline && IsUsed(exchange, "spec.exchange.adaptive_deadline") &&
-         !spec.train.deterministic && !spec.script.ddp && !PlanOf(exchange).grouped &&
-         exchange.outer_optimizer == "none";
+         !spec.train.deterministic && !spec.script.ddp;
 }
 
 absl::string_view TuningObstacle(const JobSpec& spec) {

@@ -6,7 +6,6 @@
 #define GOSSIPGRAD_CORE_SPEC_EXCHANGE_PLAN_H_
 
 #include <cstdint>
-#include <vector>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
@@ -36,7 +35,7 @@ struct ExchangePlan {
   // the step waits for the others after its update.
   int64_t partners = 1;
   // The workers that mix their weights, their optimizer's moments and the update of a step before
-  // the next step begins. It is 0 if this worker is not one of them.
+  // the next step begins: all, or 0.
   int64_t fresh_workers = 0;
   double steps_per_exchange = 1;
   // Steps between two mixes of a weight; 0 unless they are gossiped without an outer optimizer,
@@ -63,10 +62,6 @@ ExchangePlan PlanOf(const ExchangeSpec& exchange, int64_t workers = 2, uint64_t 
 // the words of Validate.
 absl::StatusOr<ExchangePlan> ResolveExchange(const JobSpec& spec, const ExchangeTuning& tuning,
                                              int64_t workers, uint64_t parameters = 0);
-
-// The plan of the member `rank` of a view that has left lock step with these shares. Members with a
-// full share stay fresh among themselves, if there are two. Any other has one late partner.
-ExchangePlan OutOfLockStep(ExchangePlan plan, const std::vector<int64_t>& shares, int rank);
 
 // The number of workers whose all-reduce Adam matches in step size (docs/design.md#adam).
 double WorkersToMatch(const ExchangePlan& plan, int64_t workers);

@@ -228,29 +228,6 @@ class Codec:
         if inspects:
             self._distances[fragment] = self._square(norms)
 
-    def pull(self, fragment: int, theirs: Tensor, share: float, difference: Tensor) -> None:
-        followers, dither, shift, norms = self._replica.followers(), self._draw(), self._draw(), []
-        self._clear(fragment, difference)
-        for chunk, rows, a, b in self._walk(fragment):
-            norms += self._norm(chunk, chunk.decode(theirs, rows, a).sub_(chunk.read(b, {})).mul_(share))
-            self._write(chunk, rows, a, b, dither, difference)
-            chunk.add(chunk.decode(difference, rows, a), followers, shift)
-        square = self._square(norms)
-        self._complete(fragment, difference, square, None)
-        if self._inspects(fragment):
-            self._distances[fragment] = square / share**2
-
-    def subtract(self, fragment: int, difference: Tensor) -> None:
-        followers, shift = self._replica.followers(), self._draw()
-        for chunk, rows, a, _ in self._walk(fragment):
-            chunk.add(chunk.decode(difference, rows, a), followers, shift, -1)
-
-    def replace(self, fragment: int, theirs: Tensor) -> None:
-        followers, shift = self._replica.followers(), self._draw()
-        for chunk, rows, a, b in self._walk(fragment):
-            chunk.decode(theirs, rows, a).sub_(chunk.read(b, followers[0]))
-            chunk.add(a, followers, shift)
-
     def _draw(self) -> int:
         return self._random.randrange(NOISE)
 

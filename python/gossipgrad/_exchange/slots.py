@@ -83,21 +83,16 @@ class Slots:
         action, fragment = keys["action"], keys["fragment"]
         lane = self._lane
         slot = self._map(keys, descriptor)[: self._codec.sizes[fragment]]
-        if action in ("encode", "pull"):
+        if action == "encode":
             self._fill(lane, slot, keys)
-        else:
-            self._take(lane, slot, keys)
-            if action == "subtract":
-                self._codec.subtract(fragment, lane.theirs)
-            elif action == "replace":
-                self._codec.replace(fragment, lane.theirs)
-            elif action == "mix" and lane.encoded == fragment:  # else it was sent before the script's restart
-                self._codec.mix(fragment, lane.theirs, lane.own, keys.get("share", 0.5))
-                lane.encoded = None
-        if action != "encode":
-            with self._changed:
-                lane.consumed = self._bus.mark()
-                lane.loaded = 0
+            return
+        self._take(lane, slot, keys)
+        if lane.encoded == fragment:  # else it was sent before the script's restart
+            self._codec.mix(fragment, lane.theirs, lane.own, keys.get("share", 0.5))
+            lane.encoded = None
+        with self._changed:
+            lane.consumed = self._bus.mark()
+            lane.loaded = 0
 
     def _map(self, keys: Message, descriptor: int) -> torch.Tensor:
         with self._changed:
@@ -115,11 +110,8 @@ class Slots:
         if not self._bus.is_cuda and self._leads:
             lane.own = slot
         self._bus.wait(lane.downloaded)
-        if keys["action"] == "encode":
-            self._codec.encode(keys["fragment"], keys["draw"], lane.own)
-            lane.encoded = keys["fragment"]
-        else:
-            self._codec.pull(keys["fragment"], lane.theirs, keys["share"], lane.own)
+        self._codec.encode(keys["fragment"], keys["draw"], lane.own)
+        lane.encoded = keys["fragment"]
         if not self._leads:
             return
         if self._bus.is_cuda:

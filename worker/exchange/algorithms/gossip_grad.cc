@@ -29,8 +29,6 @@ class GossipGrad final : public ExchangeStrategy, public StepMixing {
     PartnerMessages messages = {
         .partners = static_cast<int>(partner_count_),
         .by_difference = streams_ || overlap_ == kStep || context_.spec.encoding != "fp32",
-        // A fragment is a period old by design, which staleness_bound must not reject.
-        .bounds_age = !streams_,
         .one_at_a_time = !gradients() && NeedsFewBuffers(context_)};
     if (streams_) {
       buckets_ = SplitIntoFragments(context_.arena->size(), plan_.fragments);

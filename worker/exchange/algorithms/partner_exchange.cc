@@ -180,8 +180,7 @@ absl::Status PartnerExchange::KeepRest(int unit) {
   return context_.device->Axpby(*context_.stream, -1, sent, 1, rest);
 }
 
-absl::StatusOr<Flat> PartnerExchange::Collect(int unit, const UnitExchange& exchange,
-                                              uint64_t age) {
+absl::StatusOr<Flat> PartnerExchange::Collect(int unit, const UnitExchange& exchange) {
   const Rank partner = exchange.partners.recv_from;
   if (partner < 0) return Flat();
   const absl::Time start = context_.clock->Now();
@@ -217,7 +216,7 @@ absl::StatusOr<Flat> PartnerExchange::Collect(int unit, const UnitExchange& exch
     return Flat();
   }
   CountTraffic(context_, "received", partner, 1, inflight_->WireBytes(inflight_->Received(unit)));
-  if (!Acceptable(unit, exchange, age)) return Flat();
+  if (!Acceptable(unit, exchange)) return Flat();
   if (messages_.by_difference && !exchange.snapshot) {
     // Nothing of ours to take the difference to; the reason was counted when it was held back.
     ++stats_.exchanges_skipped;
@@ -227,18 +226,18 @@ absl::StatusOr<Flat> PartnerExchange::Collect(int unit, const UnitExchange& exch
   return inflight_->Received(unit);
 }
 
-bool PartnerExchange::Acceptable(int unit, const UnitExchange& exchange, uint64_t age) {
+bool PartnerExchange::Acceptable(int unit, const UnitExchange& exchange) {
   const Rank partner = exchange.partners.recv_from;
   const auto norm = [&] { return inflight_->ReceivedNorm(unit); };
   const ReceiptVerdict verdict =
-      guard_.Check(partner, norm, codec_->Norm(ParcelOf(unit)), messages_.bounds_age ? age : 0);
+      guard_.Check(partner, norm, codec_->Norm(ParcelOf(unit)), /*age=*/0);
   if (verdict == ReceiptVerdict::kTake) return true;
   watch_.Refused(partner, exchange.step, BucketOf(unit), verdict, guard_, stats_);
   return false;
 }
 
 absl::StatusOr<bool> PartnerExchange::Mix(int unit, const UnitExchange& exchange, uint64_t age) {
-  GG_ASSIGN_OR_RETURN(const Flat theirs, Collect(unit, exchange, age));
+  GG_ASSIGN_OR_RETURN(const Flat theirs, Collect(unit, exchange));
   if (theirs.empty()) return false;
   const absl::Time mixing = context_.clock->Now();
   const Flat ours = messages_.by_difference ? inflight_->Sent(unit, exchange.round) : Flat();

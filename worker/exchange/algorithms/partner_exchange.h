@@ -50,7 +50,6 @@ struct PartnerMessages {
   bool is_within_step = false;
   float share = 0.5f;            // of a partner in a mix
   bool by_difference = true;     // to the snapshot; else the values have not changed since then
-  bool bounds_age = true;        // by spec.staleness_bound
   uint64_t rounds_per_turn = 1;  // in which every unit travels once
   uint64_t measure_every = 10;   // turns between two norms or distances, which cost a pass each
   bool one_at_a_time = false;    // as InflightOptions
@@ -119,14 +118,14 @@ class PartnerExchange {
   // Fills the unit's message; with topk, together with what earlier ones have left out.
   absl::Status Fill(int unit, uint64_t round, Flat message);
   // Returns the partner's part, which is valid until the next Expect, or nothing if it is skipped.
-  absl::StatusOr<Flat> Collect(int unit, const UnitExchange& exchange, uint64_t age);
+  absl::StatusOr<Flat> Collect(int unit, const UnitExchange& exchange);
   // Notes the distance to the first partner, which costs a pass only every few turns.
   absl::Status Measure(int unit, const UnitExchange& exchange, ConstFlat theirs, ConstFlat ours);
   // Keeps what the unit's latest message has left out. Before its next one, so that nobody waits
   // for the encoding.
   absl::Status KeepRest(int unit);
   // Whether what the partner sent may be let near the model; else it is counted.
-  bool Acceptable(int unit, const UnitExchange& exchange, uint64_t age);
+  bool Acceptable(int unit, const UnitExchange& exchange);
 
   ExchangeContext& context_;
   const PartnerMessages messages_;

@@ -10,10 +10,9 @@ namespace gg {
 
 PullMethod::PullMethod(ExchangeContext context, size_t max_floats, int pool, double share,
                        WireFormat format)
-    : RequestMethod(std::move(context), max_floats, pool, format),
-      share_(static_cast<float>(share)) {}
+    : PushMethod(std::move(context), max_floats, pool, format), share_(static_cast<float>(share)) {}
 
-bool RequestMethod::AnythingOpen() {
+bool PullMethod::AnythingOpen() {
   const absl::Time now = context_.clock->Now();
   const absl::Duration deadline = absl::Seconds(context_.spec.deadline_seconds);
   requests_.NoteMoving(now, [this](Rank to) { return InLongTransfer(to); });
@@ -60,7 +59,7 @@ absl::Status PullMethod::Ask(Rank to) {
   return absl::OkStatus();
 }
 
-void RequestMethod::OnFailure(PushOutbox::Failure& failure) {
+void PullMethod::OnFailure(PushOutbox::Failure& failure) {
   if (failure.note.kind == kRequest) requests_.Close(failure.note.number, failure.to);
 }
 

@@ -18,21 +18,7 @@
 
 namespace gg {
 
-// The open requests, which gossip out of lock step shares.
-class RequestMethod : public PushMethod {
- protected:
-  static constexpr uint64_t kRequest = kFirstKind;
-  using PushMethod::PushMethod;
-
-  bool AnythingOpen() override;
-
-  OpenRequests requests_;
-
- private:
-  void OnFailure(PushOutbox::Failure& failure) override;
-};
-
-class PullMethod : public RequestMethod {
+class PullMethod : public PushMethod {
  protected:
   PullMethod(ExchangeContext context, size_t max_floats, int pool, double share, WireFormat format);
 
@@ -60,13 +46,15 @@ class PullMethod : public RequestMethod {
     return absl::OkStatus();
   }
 
+  bool AnythingOpen() override;
   absl::Status Ask(Rank to);
   bool Asking(Rank to) const { return requests_.open(to); }
 
  private:
-  enum : uint64_t { kAnswer = kRequest + 1, kRefusal };
+  enum : uint64_t { kRequest = kFirstKind, kAnswer, kRefusal };
 
   absl::Status OnArrival(const Inbox::Arrival& arrival) override;
+  void OnFailure(PushOutbox::Failure& failure) override;
   // Moves `own` by the method's share of the way to the request's values, and writes that move to
   // `answer`.
   absl::Status Pull(const Inbox::Arrival& request, Flat own, Flat answer);
@@ -74,6 +62,7 @@ class PullMethod : public RequestMethod {
   absl::Status TakeAnswer(const Inbox::Arrival& answer);
 
   const float share_;
+  OpenRequests requests_;
 };
 
 }  // namespace gg

@@ -9,7 +9,6 @@
 #include "core/rng.h"
 #include "core/status.h"
 #include "worker/exchange/messaging/block_kinds.h"
-#include "worker/exchange/messaging/fragment_codec.h"
 #include "worker/exchange/messaging/traffic.h"
 #include "worker/transport/link_bound.h"
 #include "worker/transport/member_name.h"
@@ -25,26 +24,22 @@ absl::Duration AskInterval(absl::Duration timeout) {
 
 }  // namespace
 
-PushMethod::PushMethod(ExchangeContext context, size_t max_floats, int pool, WireFormat format,
-                       std::shared_ptr<MessageSlots> slots)
+PushMethod::PushMethod(ExchangeContext context, size_t max_floats, int pool, WireFormat format)
     : context_(std::move(context)),
       watch_(context_),
       guard_(context_),
       average_(context_),
-      mailbox_(std::make_shared<Mailbox>(slots != nullptr ? *slots : *context_.device,
-                                         *context_.stream, *context_.group, *context_.clock,
-                                         context_.size, max_floats, pool, format)),
+      mailbox_(std::make_shared<Mailbox>(*context_.device, *context_.stream, *context_.group,
+                                         *context_.clock, context_.size, max_floats, pool, format)),
       outbox_(std::make_shared<PushOutbox>(mailbox_)),
       inbox_(Inbox::Create(mailbox_)),
-      peers_(context_.size) {
-  mailbox_->Own(std::move(slots));
-}
+      peers_(context_.size) {}
 
 absl::Status PushMethod::BeginStep(uint64_t step) {
   GG_RETURN_IF_ERROR(mailbox_->aborted());
   step_ = step;
   for (Peer& peer : peers_) peer.told = false;
-  return context_.mixes_on_request ? absl::OkStatus() : Attend();
+  return Attend();
 }
 
 absl::StatusOr<ExchangeStats> PushMethod::EndStep(uint64_t step) {
@@ -146,19 +141,15 @@ absl::StatusOr<bool> PushMethod::Acceptable(const Inbox::Arrival& arrival, Const
   }
   const ConstFlat body = arrival.body;
   const auto body_norm = [&] { return arrival.norm ? *arrival.norm : NormOf({&body, 1}); };
-  return PassesGuard(arrival.from, body_norm, scale * norm.value, age);
-}
-
-bool PushMethod::PassesGuard(Rank from, absl::FunctionRef<double()> norm, double own_norm,
-                             uint64_t age) {
-  const ReceiptVerdict verdict = guard_.Check(from, norm, own_norm, age);
+  const ReceiptVerdict verdict = guard_.Check(arrival.from, body_norm, scale * norm.value, age);
   if (verdict == ReceiptVerdict::kTake) return true;
-  watch_.Refused(from, step_, 0, verdict, guard_, stats_);
+  watch_.Refused(arrival.from, step_, 0, verdict, guard_, stats_);
   return false;
 }
 
-void PushMethod::ReportMixed(Rank from, absl::Time begun, double age) {
-  watch_.Done(from, begun, stats_);
+void PushMethod::ReportMixed(const Inbox::Arrival& arrival, absl::Time begun) {
+  const auto age = static_cast<double>(Age(arrival.note.step));
+  watch_.Done(arrival.from, begun, stats_);
   stats_.staleness_steps = age;
   context_.metrics->Set(GaugeId::kGossipStaleness, age);
   context_.metrics->Observe(HistogramId::kMessageAge, age);

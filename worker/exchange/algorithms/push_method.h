@@ -35,8 +35,6 @@
 
 namespace gg {
 
-class MessageSlots;
-
 class PushMethod : public ExchangeStrategy {
  public:
   absl::Status BeginStep(uint64_t step) override;
@@ -51,9 +49,8 @@ class PushMethod : public ExchangeStrategy {
   // Kinds of notes of the methods begin here.
   static constexpr uint64_t kFirstKind = 16;
 
-  // `max_floats`, `pool`: as Mailbox. `slots`, if set, holds the bodies.
-  PushMethod(ExchangeContext context, size_t max_floats, int pool, WireFormat format,
-             std::shared_ptr<MessageSlots> slots = nullptr);
+  // `max_floats`, `pool`: as Mailbox.
+  PushMethod(ExchangeContext context, size_t max_floats, int pool, WireFormat format);
 
   // What came: a body, or a note alone, of a kind of the method. It may be damaged or senseless.
   virtual absl::Status OnArrival(const Inbox::Arrival& arrival) = 0;
@@ -102,11 +99,7 @@ class PushMethod : public ExchangeStrategy {
   // `age` steps old; counts why not. A body that is right is about `scale` times as long as `own`.
   absl::StatusOr<bool> Acceptable(const Inbox::Arrival& arrival, ConstFlat own, uint64_t age,
                                   double scale = 1);
-  bool PassesGuard(Rank from, absl::FunctionRef<double()> norm, double own_norm, uint64_t age);
-  void ReportMixed(Rank from, absl::Time begun, double age);
-  void ReportMixed(const Inbox::Arrival& arrival, absl::Time begun) {
-    ReportMixed(arrival.from, begun, static_cast<double>(Age(arrival.note.step)));
-  }
+  void ReportMixed(const Inbox::Arrival& arrival, absl::Time begun);
   // Hears what has come: OnArrival, OnFailure.
   absl::Status Attend();
   bool aborted() { return !mailbox_->aborted().ok(); }

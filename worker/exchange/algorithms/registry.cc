@@ -22,10 +22,8 @@
 #include "worker/exchange/algorithms/gossip_grad.h"
 #include "worker/exchange/algorithms/grouped.h"
 #include "worker/exchange/algorithms/local_sgd.h"
-#include "worker/exchange/algorithms/no_wait_gossip.h"
 #include "worker/exchange/algorithms/none.h"
 #include "worker/exchange/algorithms/periodic_average.h"
-#include "worker/exchange/algorithms/punctual_gossip.h"
 #include "worker/exchange/algorithms/reduce_scatter.h"
 #include "worker/exchange/algorithms/sgp.h"
 #include "worker/exchange/algorithms/sign_mean.h"
@@ -41,15 +39,8 @@ using MadeStrategy = absl::StatusOr<std::unique_ptr<ExchangeStrategy>>;
 using OwnedSchedule = std::unique_ptr<PartnerSchedule>;  // null unless the algorithm has one
 
 MadeStrategy MakeGossip(ExchangeContext context, OwnedSchedule schedule) {
-  const bool is_fresh = context.plan().fresh_workers > 0;
-  if (!context.no_wait) {
-    const auto make = is_fresh ? MakeFreshGossip : MakeGossipGrad;
-    return make(std::move(context), std::move(schedule));
-  }
-  if (is_fresh && std::ranges::count(context.shares, ExchangeTuning::kFullShare) > 1) {
-    return MakePunctualGossip(std::move(context), std::move(schedule));
-  }
-  return MakeNoWaitGossip(std::move(context), std::move(schedule), Requests::kEverySecondPeriod);
+  const auto make = context.plan().fresh_workers > 0 ? MakeFreshGossip : MakeGossipGrad;
+  return make(std::move(context), std::move(schedule));
 }
 
 template <auto kMake, auto... kArguments>
@@ -117,29 +108,6 @@ absl::Status CheckView(const ExchangeContext& context) {
 }
 
 }  // namespace
-
-ExchangeContext ExchangeContext::WithoutCallbacks() const {
-  ExchangeContext copy;
-  copy.spec = spec;
-  copy.seed = seed;
-  copy.device = device;
-  copy.stream = stream;
-  copy.arena = arena;
-  copy.group = group;
-  copy.size = size;
-  copy.rank = rank;
-  copy.clock = clock;
-  copy.metrics = metrics;
-  copy.steps_per_epoch = steps_per_epoch;
-  copy.steps_before = steps_before;
-  copy.weight = weight;
-  copy.transport = transport;
-  copy.no_wait = no_wait;
-  copy.shares = shares;
-  copy.make_codec = make_codec;
-  copy.mixes_on_request = mixes_on_request;
-  return copy;
-}
 
 absl::StatusOr<std::unique_ptr<ExchangeStrategy>> MakeExchange(ExchangeContext context) {
   Stream* const own = context.stream;

@@ -21,8 +21,6 @@
 namespace gg {
 namespace {
 
-// Out of lock step, a short wait keeps equally fast workers in phase, and so in the same answers.
-constexpr int kStepsPerShortWait = 16;
 // Of the deadline: for an owner that was told to hurry, and for its last answers in a view.
 constexpr double kHurriedDeadlines = 2, kLeavingDeadlines = 0.25;
 // Each exchange that unites the replicas leaves 0.44 of the rest. They end below this share of the
@@ -88,12 +86,11 @@ class SignMean final : public ExchangeStrategy, public StragglerControl, public 
           norm * norm * static_cast<double>(roles_.fragments()), context_.size));
       context_.metrics->Set(GaugeId::kGossipPartnerDistance, stats_.partner_distance);
     }
-    step_ended_ = context_.clock->Now();
     return TakeStats();
   }
 
   absl::StatusOr<ExchangeStats> Settle() override {
-    const bool answered = context_.no_wait ? PollOwn() : AwaitOwn(/*to_the_end=*/true);
+    const bool answered = AwaitOwn();
     GG_RETURN_IF_ERROR(links_->aborted());
     if (answered) GG_RETURN_IF_ERROR(ApplyAnswers());
     return TakeStats();
@@ -101,7 +98,7 @@ class SignMean final : public ExchangeStrategy, public StragglerControl, public 
 
   absl::StatusOr<bool> Unite() override {
     if (!entered_) GG_RETURN_IF_ERROR(Enter(collective_timeout_));
-    AwaitOwn(/*to_the_end=*/true);
+    AwaitOwn();
     GG_RETURN_IF_ERROR(WhyOver());
     GG_RETURN_IF_ERROR(ApplyAnswers());
     uniting_ = true;
@@ -175,7 +172,7 @@ class SignMean final : public ExchangeStrategy, public StragglerControl, public 
   // whether all have come. Once in a step.
   absl::StatusOr<bool> Receive(SignStep& pass) {
     steps_done_ = step_ + 1;
-    const bool answered = AwaitOwn(/*to_the_end=*/!context_.no_wait);
+    const bool answered = AwaitOwn();
     GG_RETURN_IF_ERROR(links_->aborted());
     pass.decay = kDriftDecay;
     if (answered) GG_RETURN_IF_ERROR(ApplyAnswers(&pass));
@@ -197,29 +194,20 @@ class SignMean final : public ExchangeStrategy, public StragglerControl, public 
         absl::StrCat("sign-mean got no answer from ", FirstNames(names, kMaxOwnersNamed))));
   }
 
-  // Whether the last message has all its answers.
-  bool PollOwn() { return Note(links_->AwaitAnswers(absl::InfinitePast(), {}, /*extends=*/false)); }
-
-  // Likewise. Unless `to_the_end`, it waits only for a moment.
-  bool AwaitOwn(bool to_the_end) {
+  // Returns whether the last message has all its answers.
+  bool AwaitOwn() {
     const absl::Time start = context_.clock->Now();
-    bool answered = PollOwn();
+    bool answered = Note(links_->AwaitAnswers(absl::InfinitePast(), {}, /*extends=*/false));
     if (!answered && !hurried_at_.has_value() && WhyOver().ok()) {
-      const absl::Duration timeout =
-          context_.no_wait ? std::min(deadline_, (start - step_ended_) / kStepsPerShortWait)
-                           : deadline_;
-      answered = Note(links_->AwaitAnswers(start, timeout, /*extends=*/!context_.no_wait));
+      answered = Note(links_->AwaitAnswers(start, deadline_));
       if (!answered && WhyOver().ok()) {
         links_->Hurry();
         hurried_at_ = context_.clock->Now();
       }
     }
     if (!answered && hurried_at_.has_value()) {
-      const absl::Duration timeout = kHurriedDeadlines * deadline_;
-      if (to_the_end || context_.clock->Now() > *hurried_at_ + timeout) {
-        answered = Note(links_->AwaitAnswers(*hurried_at_, timeout));
-        if (!answered && !over_) GiveUp();
-      }
+      answered = Note(links_->AwaitAnswers(*hurried_at_, kHurriedDeadlines * deadline_));
+      if (!answered && !over_) GiveUp();
     }
     watch_.Waited(start, stats_);
     return answered;
@@ -320,7 +308,7 @@ class SignMean final : public ExchangeStrategy, public StragglerControl, public 
       return;
     }
     round_ = std::max(round_, header.round + 1);
-    if (context_.no_wait || answer.verdict(context_.rank) == SignVerdict::kAbsent) return;
+    if (answer.verdict(context_.rank) == SignVerdict::kAbsent) return;
     for (Rank r = 0; r < context_.size; ++r) {
       // A gateway that waits for a late member makes its whole site miss the others' answer.
       if (roles_.IsBehindGateway(owner, r) || roles_.IsBehindGateway(owner, context_.rank))
@@ -380,9 +368,8 @@ class SignMean final : public ExchangeStrategy, public StragglerControl, public 
   double lead_ = 0;  // the norm of this replica's, when the last Unite began
   uint64_t step_ = 0, steps_done_ = 0;
   std::optional<absl::StatusOr<bool>> received_;  // by AfterUpdate, in the present step
-  absl::Time step_ended_ = context_.clock->Now();
-  uint64_t round_ = 0;     // of the next message; it decides the fragment
-  uint64_t messages_ = 0;  // since the state was reset
+  uint64_t round_ = 0;                            // of the next message; it decides the fragment
+  uint64_t messages_ = 0;                         // since the state was reset
   // Of the last message.
   absl::Time sent_at_;
   uint64_t sent_in_ = 0;  // steps done

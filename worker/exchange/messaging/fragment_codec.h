@@ -13,7 +13,6 @@
 #include <memory>
 #include <vector>
 
-#include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "worker/arena/lazy_device.h"
 #include "worker/exchange/messaging/fragments.h"
@@ -60,7 +59,6 @@ class MessageSlots : public LazyDevice {
 };
 
 // `parcel` is an index into the parcels that the codec was made for, and w stands for its values.
-// This is all that an exchange in lock step needs.
 class MessageCodec {
  public:
   virtual ~MessageCodec() = default;
@@ -88,17 +86,6 @@ class MessageCodec {
   // Mix; negative if it is not known. A pass over the messages is made only if it `is_due`.
   virtual absl::StatusOr<double> SquaredDistance(size_t parcel, ConstFlat theirs, ConstFlat ours,
                                                  bool is_due) = 0;
-};
-
-// Also serves the requests of gossip out of lock step.
-class FragmentCodec : public MessageCodec {
- public:
-  // difference = share (theirs - w), as it decodes; w += difference. A codec without slots calls
-  // `round` to have the link round the difference.
-  virtual absl::Status Pull(size_t parcel, ConstFlat theirs, float share, Flat difference,
-                            absl::FunctionRef<absl::Status()> round) = 0;
-  virtual absl::Status Subtract(size_t parcel, ConstFlat difference) = 0;  // w -= difference
-  virtual absl::Status Replace(size_t parcel, ConstFlat theirs) = 0;       // w = theirs
 };
 
 }  // namespace gg

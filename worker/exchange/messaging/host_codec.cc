@@ -12,7 +12,7 @@
 namespace gg {
 namespace {
 
-class HostCodec final : public FragmentCodec {
+class HostCodec final : public MessageCodec {
  public:
   HostCodec(const ExchangeContext& context, const std::vector<Parcel>& parcels, WireFormat format)
       : device_(*context.device),
@@ -52,27 +52,6 @@ class HostCodec final : public FragmentCodec {
       const ConstFlat other = theirs.subspan(at, live.size());
       if (ours.empty()) return device_.Axpby(stream_, share, other, 1 - share, live);
       return device_.AddDifference(stream_, share, other, ours.subspan(at, live.size()), live);
-    });
-  }
-
-  absl::Status Pull(size_t parcel, ConstFlat theirs, float share, Flat difference,
-                    absl::FunctionRef<absl::Status()> round) override {
-    // The memory may hold an old message's NaN, which a factor 0 would not take away.
-    GG_RETURN_IF_ERROR(device_.Copy(stream_, theirs, difference));
-    GG_RETURN_IF_ERROR(ForEachPart(parcel, [&](Flat live, size_t at) {
-      return device_.Axpby(stream_, -share, live, share, difference.subspan(at, live.size()));
-    }));
-    GG_RETURN_IF_ERROR(round());
-    return Add(parcel, 1, difference);
-  }
-
-  absl::Status Subtract(size_t parcel, ConstFlat difference) override {
-    return Add(parcel, -1, difference);
-  }
-
-  absl::Status Replace(size_t parcel, ConstFlat theirs) override {
-    return ForEachPart(parcel, [&](Flat live, size_t at) {
-      return device_.Copy(stream_, theirs.subspan(at, live.size()), live);
     });
   }
 
@@ -122,12 +101,6 @@ class HostCodec final : public FragmentCodec {
     return absl::OkStatus();
   }
 
-  absl::Status Add(size_t parcel, float factor, ConstFlat message) {
-    return ForEachPart(parcel, [&](Flat live, size_t at) {
-      return device_.Axpby(stream_, factor, message.subspan(at, live.size()), 1, live);
-    });
-  }
-
   Device& device_;
   Stream& stream_;
   ParamArena& arena_;
@@ -142,8 +115,8 @@ Content ContentOf(Payload payload) {
   return payload == Payload::kWeights ? Content::kWeights : Content::kWeightsAndMomentum;
 }
 
-absl::StatusOr<std::shared_ptr<FragmentCodec>> MakeCodec(const ExchangeContext& context,
-                                                         const std::vector<Parcel>& parcels) {
+absl::StatusOr<std::shared_ptr<MessageCodec>> MakeCodec(const ExchangeContext& context,
+                                                        const std::vector<Parcel>& parcels) {
   if (context.make_codec) return context.make_codec(parcels, context.spec.encoding);
   GG_ASSIGN_OR_RETURN(const WireFormat format, ParseEncoding(context.spec, context.seed));
   return std::make_shared<HostCodec>(context, parcels, format);

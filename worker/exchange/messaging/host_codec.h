@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The codec of a replica that lies in the worker's arena. A message holds the parcel's vectors one
-// behind the other, and the link encodes it. Thread-safety: as FragmentCodec.
+// behind the other, and the link encodes it. Thread-safety: as MessageCodec.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_MESSAGING_HOST_CODEC_H_
 #define GOSSIPGRAD_WORKER_EXCHANGE_MESSAGING_HOST_CODEC_H_
 
@@ -19,8 +19,8 @@ Content ContentOf(Payload payload);
 
 // Returns the codec of ExchangeContext::make_codec if that is set, and else the arena's, which uses
 // the context's device, stream and arena. kInvalidArgument: an unknown encoding.
-absl::StatusOr<std::shared_ptr<FragmentCodec>> MakeCodec(const ExchangeContext& context,
-                                                         const std::vector<Parcel>& parcels);
+absl::StatusOr<std::shared_ptr<MessageCodec>> MakeCodec(const ExchangeContext& context,
+                                                        const std::vector<Parcel>& parcels);
 
 }  // namespace gg
 

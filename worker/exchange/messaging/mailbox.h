@@ -55,8 +55,6 @@ class Mailbox {
         max_floats_(max_floats),
         pool_(pool > 0 ? std::min(pool, kHeldPerPeer * (size - 1)) : kHeldPerPeer * (size - 1)) {}
 
-  // Keeps `device` alive for callbacks, where the job does not.
-  void Own(std::shared_ptr<Device> device) { owned_ = std::move(device); }
   FloatLink& link() { return *link_; }  // of the bodies
 
   // Waits for news: an arrival, the end of a push or the loss of a peer since the last Inbox::Take,
@@ -95,7 +93,6 @@ class Mailbox {
     if (value) monitor_.changed.NotifyAll();
   }
 
-  std::shared_ptr<Device> owned_;
   Device& device_;
   Stream& stream_;
   const std::shared_ptr<FloatLink> link_;

@@ -35,13 +35,12 @@ class OpenRequests {
     requests_[next_] = {to, step, now, false};
     return next_++;
   }
-  std::optional<uint64_t> OpenNumber(Rank to) const {
+  bool open(Rank to) const {
     for (const auto& [number, request] : requests_) {
-      if (request.to == to && !request.given_up) return number;
+      if (request.to == to && !request.given_up) return true;
     }
-    return std::nullopt;
+    return false;
   }
-  bool open(Rank to) const { return OpenNumber(to).has_value(); }
   bool any() const {
     for (const auto& [number, request] : requests_) {
       if (!request.given_up) return true;

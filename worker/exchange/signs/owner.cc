@@ -20,7 +20,8 @@ SignOwner::SignOwner(std::shared_ptr<const SignLayout> layout, std::vector<Block
       factor_(factor),
       norm_limit_(norm_limit),
       usual_norm_(model_norm) {
-  for (const SignSender role : senders) members_.push_back({.role = role, .awaited = role.fast});
+  for (const SignSender role : senders)
+    members_.push_back({.role = role, .awaited = role.members > 0});
   for (const BlockRange strip : strips_) blocks_.emplace_back(strip.end - strip.begin);
 }
 
@@ -29,7 +30,7 @@ void SignOwner::Receive(Rank from, std::shared_ptr<const SignMessage> message) {
   sender.message = std::move(message);
   ++sender.received;
   // A member that was left out must keep pace for a step, or each of its steps would cost a deadline.
-  sender.awaited |= sender.role.fast && answers_ <= sender.answered_at + 1;
+  sender.awaited |= answers_ <= sender.answered_at + 1;
 }
 
 bool SignOwner::IsHurried() const {
@@ -45,8 +46,7 @@ bool SignOwner::IsDue() {
   };
   if (std::ranges::any_of(members_, hurries)) {
     for (Sender& sender : members_)
-      sender.awaited =
-          sender.message != nullptr && (sender.awaited || (sender.role.fast && hurries(sender)));
+      sender.awaited = sender.message != nullptr && (sender.awaited || hurries(sender));
   }
   return std::ranges::none_of(
       members_, [](const Sender& sender) { return sender.awaited && sender.message == nullptr; });
@@ -80,7 +80,7 @@ std::optional<SignOwner::Batch> SignOwner::TakeDue() {
     batch.header.wants_more |= header.wants_more;
     batch.senders.push_back(from);
     sender.answered_at = answers_;
-    sender.awaited |= unites && sender.role.fast;
+    sender.awaited |= unites;
   }
   const double max_norm = MaxNorm(batch);
   for (const Rank from : batch.senders) Take(from, max_norm, batch);

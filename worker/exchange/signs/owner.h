@@ -22,7 +22,6 @@ struct SignSender {
   bool is_gateway() const { return members > 1; }
 
   size_t members = 0;  // It speaks for so many. With 0 it sends nothing here.
-  bool fast = false;   // An answer may wait for it.
 };
 
 class SignOwner {

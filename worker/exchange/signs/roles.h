@@ -42,9 +42,8 @@ class SignRoles {
   std::vector<BlockRange> strips;
 
  private:
-  void ChooseGateways(const std::vector<std::string>& sites, const std::vector<Rank>& fit);
+  void ChooseGateways(const std::vector<std::string>& sites);
 
-  std::vector<bool> is_fast_;               // By rank: answers wait for it.
   std::vector<std::vector<Rank>> servers_;  // By owner and rank.
   bool has_gateways_ = false;
 };

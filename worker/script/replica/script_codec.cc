@@ -156,20 +156,4 @@ absl::Status ScriptCodec::Mix(size_t parcel, ConstFlat theirs, ConstFlat /*ours*
   return Call("mix", parcel, theirs, {{"share", share}});
 }
 
-absl::Status ScriptCodec::Pull(size_t parcel, ConstFlat theirs, float share, Flat difference,
-                               absl::FunctionRef<absl::Status()> /*round*/) {
-  GG_RETURN_IF_ERROR(Call("take", parcel, theirs));
-  GG_RETURN_IF_ERROR(Call("pull", parcel, difference, {{"share", share}}));
-  ++ordered_;
-  return absl::OkStatus();
-}
-
-absl::Status ScriptCodec::Subtract(size_t parcel, ConstFlat difference) {
-  return Call("subtract", parcel, difference);
-}
-
-absl::Status ScriptCodec::Replace(size_t parcel, ConstFlat theirs) {
-  return Call("replace", parcel, theirs);
-}
-
 }  // namespace gg

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A script as the FragmentCodec of one view (docs/formats/script-protocol.md#slots). Calls need the
+// A script as the MessageCodec of one view (docs/formats/script-protocol.md#slots). Calls need the
 // script to be parked. A thread of its own hears when a slot is filled, and runs what waits for that.
-// Errors: as in session.h. Thread-safety: as FragmentCodec.
+// Errors: as in session.h. Thread-safety: as MessageCodec.
 #ifndef GOSSIPGRAD_WORKER_SCRIPT_REPLICA_SCRIPT_CODEC_H_
 #define GOSSIPGRAD_WORKER_SCRIPT_REPLICA_SCRIPT_CODEC_H_
 
@@ -23,7 +23,7 @@
 
 namespace gg {
 
-class ScriptCodec final : public FragmentCodec,
+class ScriptCodec final : public MessageCodec,
                           public SharedSlots,
                           public std::enable_shared_from_this<ScriptCodec> {
  public:
@@ -49,10 +49,6 @@ class ScriptCodec final : public FragmentCodec,
   std::shared_ptr<MessageSlots> slots() override { return shared_from_this(); }
   absl::Status Encode(size_t parcel, uint64_t draw, Flat message) override;
   absl::Status Mix(size_t parcel, ConstFlat theirs, ConstFlat ours, float share) override;
-  absl::Status Pull(size_t parcel, ConstFlat theirs, float share, Flat difference,
-                    absl::FunctionRef<absl::Status()> round) override;
-  absl::Status Subtract(size_t parcel, ConstFlat difference) override;
-  absl::Status Replace(size_t parcel, ConstFlat theirs) override;
   double Norm(size_t parcel) override;
   // What the sender has measured in a recent mix.
   absl::StatusOr<double> SquaredDistance(size_t parcel, ConstFlat theirs, ConstFlat ours,
