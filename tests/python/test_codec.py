@@ -28,6 +28,9 @@ class Side:
         self.codec.encode(0, draw, message)
         return message
 
+    def add(self, message):
+        self.codec.mix(0, message, torch.zeros_like(message), share=1)
+
 
 @pytest.fixture(autouse=True)
 def seed():
@@ -37,9 +40,9 @@ def seed():
 @pytest.mark.parametrize("dtype", [torch.bfloat16, torch.float16])
 def test_a_twentieth_of_the_spacing_adds_up(dtype):
     side, small = Side(torch.ones(64, 64, dtype=dtype), "fp32"), torch.finfo(dtype).eps / 20
-    difference = Side(torch.full((64, 64), -small, dtype=dtype), "fp32").encode()
+    difference = Side(torch.full((64, 64), small, dtype=dtype), "fp32").encode()
     for _ in range(200):
-        side.codec.subtract(0, difference)
+        side.add(difference)
     assert side.weight.double().mean() - 1 == pytest.approx(200 * small, rel=0.02)
 
 
@@ -48,7 +51,7 @@ def test_a_twentieth_of_the_spacing_adds_up(dtype):
 def test_values_arrive_within_a_step_and_without_bias(encoding, step, scale):
     values = torch.randn(301, 67).clamp(-1, 1) * scale
     side = Side(torch.zeros_like(values), encoding)
-    side.codec.replace(0, Side(values, encoding).encode())
+    side.add(Side(values, encoding).encode())
     assert (side.weight - values).abs().max() <= step * scale
     assert (side.weight - values).mean().abs() <= step * scale / 50
 
@@ -66,16 +69,6 @@ def test_the_header_shows_a_diverged_weight(encoding, value):
     values = torch.randn(64, 64)
     values[3, 5] = value
     assert not Side(values, encoding).encode().view(torch.float32)[0].isfinite()
-
-
-def test_an_answer_keeps_the_sum_of_both_sides():
-    asking, answering = (Side(torch.randn(99, 67), "int8", rank) for rank in range(2))
-    total, request = asking.weight + answering.weight, asking.encode()
-    answer = torch.zeros_like(request)
-    answering.codec.pull(0, request, 0.5, answer)
-    asking.codec.subtract(0, answer)
-    torch.testing.assert_close(asking.weight + answering.weight, total)
-    assert (asking.weight - answering.weight).abs().max() < 0.15
 
 
 @pytest.mark.parametrize("keep_zeros", [True, False])

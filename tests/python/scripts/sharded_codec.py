@@ -48,22 +48,17 @@ def compare(mesh, dtype, encoding):
     for fragment in [0, 1] * 3:
         expected, own, theirs = (torch.zeros(one.sizes[fragment], dtype=torch.uint8) for _ in range(3))
         other.encode(fragment, 7, theirs)
-        for action in ("encode", "pull"):
-            own.fill_(255)
-            for codec, message in ((one, expected), (group, own)):
-                if action == "encode":
-                    codec.encode(fragment, 5, message)
-                    codec.mix(fragment, theirs, message)
-                else:
-                    codec.pull(fragment, theirs, 0.25, message)
-                    codec.subtract(fragment, theirs)
-            if dist.get_rank() == 0:
-                assert own[64:].equal(expected[64:])
-                torch.testing.assert_close(*(m[:64].view(torch.float32) for m in (own, expected)), rtol=0.02, atol=0)
-            for weight, part in zip(plain.parameters(), sharded.parameters(), strict=True):
-                error = 0 if dtype == torch.float32 else 0.04  # the noise of the rounding differs
-                torch.testing.assert_close(gathered(part), weight.detach(), rtol=error, atol=error)
-                weight.data.copy_(gathered(part))
+        own.fill_(255)
+        for codec, message in ((one, expected), (group, own)):
+            codec.encode(fragment, 5, message)
+            codec.mix(fragment, theirs, message)
+        if dist.get_rank() == 0:
+            assert own[64:].equal(expected[64:])
+            torch.testing.assert_close(*(m[:64].view(torch.float32) for m in (own, expected)), rtol=0.02, atol=0)
+        for weight, part in zip(plain.parameters(), sharded.parameters(), strict=True):
+            error = 0 if dtype == torch.float32 else 0.04  # the noise of the rounding differs
+            torch.testing.assert_close(gathered(part), weight.detach(), rtol=error, atol=error)
+            weight.data.copy_(gathered(part))
     whole = [torch.empty_like(sharded[-1].weight) for _ in range(PROCESSES)]
     dist.all_gather(whole, sharded[-1].weight.detach())
     assert all(each.equal(whole[0]) for each in whole)
