@@ -185,8 +185,8 @@ std::vector<Field> ClusterFields() {
            "bit-identical as long as they find the same choices there. With fixed kernels, runs "
            "are also bit-identical without a cache and across machines with the same CPU. In both "
            "cases the number of threads must match. On a GPU, only this setting makes runs "
-           "bit-identical, because the fastest convolutions may add in any order. Also keeps the "
-           "job in lock step when it has a straggler, and turns `exchange.tune` off."),
+           "bit-identical, because the fastest convolutions may add in any order. Also keeps "
+           "batches independent of the workers' speeds, and turns `exchange.tune` off."),
       Choice("spec.train.precision", GG_REF(train.precision), {"fp32", "tf32", "bf16", "fp16"},
              "Compute precision. bf16, fp16: activations, their gradients and GEMM operands have "
              "16 bits; weights, weight gradients, optimizer state, sums and statistics stay fp32, "
