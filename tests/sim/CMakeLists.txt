@@ -7,7 +7,7 @@ if(GG_BUILD_TESTS AND TARGET gg_test_sim)
     DEPS ${deps} coordinator/state SUPPORT sim LABELS sim TURNS TIMEOUT 900)
   gg_test(sim_exchange_test
     SRCS sim_clock_test.cc sim_damage_test.cc sim_disorder_test.cc sim_exchange_test.cc sim_fresh_test.cc sim_frozen_test.cc sim_guard_test.cc
-         sim_loss_test.cc sim_no_wait_test.cc sim_pacing_test.cc sim_ring_test.cc
+         sim_loss_test.cc sim_pacing_test.cc sim_ring_test.cc
     DEPS ${deps} SUPPORT threads LABELS sim TURNS TIMEOUT 900)
   target_compile_definitions(sim_exchange_test PRIVATE GG_SIM_TESTDATA="${CMAKE_CURRENT_SOURCE_DIR}/testdata")
   # Hands a turn from thread to thread some million times: slow where others want the processors.

@@ -57,7 +57,6 @@ std::vector<float> AllReduce(SimScenario scenario) {
   scenario.spec = ExchangeSpec();
   scenario.spec.algorithm = "allreduce";
   scenario.compute = SimScenario().compute;
-  scenario.model.no_wait = false;
   SimCluster cluster(scenario);
   EXPECT_TRUE(cluster.Run().ok());
   return SimWorker::Values(Large(cluster, 0));
@@ -360,25 +359,6 @@ TEST_P(SignMeanSim, AStalledWorkerCostsOneDeadlineAndLosesNoProgress) {
   EXPECT_LT(cluster.stats(0).waited, absl::Milliseconds(600));
   ASSERT_THAT(cluster.worker(0).incidents(), testing::SizeIs(1));
   EXPECT_THAT(cluster.worker(0).incidents()[0].detail, HasSubstr("left out rank 2"));
-}
-
-TEST_P(SignMeanSim, BesideASlowWorkerTheOthersKeepTheirPaceAndItOwnsNothing) {
-  SimScenario scenario = Signs(4, 60);
-  scenario.model.no_wait = true;
-  scenario.model.shares = {64, 13, 64, 64};
-  scenario.compute = [](Rank rank, uint64_t step) {
-    return absl::Microseconds(rank == 1 ? 50000 : 10000 + 100 * ((step + rank) % 4));
-  };
-  SimCluster cluster(scenario);
-  std::set<uint32_t> to_slow;
-  cluster.network().on_send = [&](Rank from, Rank to, const Tag& tag, ConstBytes) {
-    if (tag.channel == Channel::kExchange && to == 1) to_slow.insert(tag.block & 3);
-  };
-  ASSERT_TRUE(cluster.Run().ok());
-  EXPECT_LT(Miss(cluster, scenario), 0.1);  // 0.25 without the slow worker's progress
-  EXPECT_THAT(to_slow, testing::ElementsAre(1)) << "it gets only answers";
-  EXPECT_LT(cluster.stats(0).waited, absl::Milliseconds(60));
-  EXPECT_GE(cluster.stats(0).exchanges_done, 57);
 }
 
 TEST_P(SignMeanSim, ALostOwnerOrMessageEndsTheViewBetweenTwoSteps) {

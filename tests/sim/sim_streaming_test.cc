@@ -198,7 +198,6 @@ TEST_P(Streamed, FollowsTheOracle) {
       SCOPED_TRACE(absl::StrCat(size, " workers, ", payload));
       SimScenario scenario = Of(size);
       scenario.spec.payload = payload;
-      scenario.spec.staleness_bound = 1;
       if (size == 5) scenario.spec.schedule = "random";  // one worker rests
       ExpectTheOracle(scenario);
     }

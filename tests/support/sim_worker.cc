@@ -137,8 +137,6 @@ SimWorker::SimWorker(const SimModel& model, ExchangeSpec spec, int size, Rank ra
   context.metrics = &metrics_;
   context.steps_per_epoch = 4;
   context.steps_before = model.steps_before;
-  context.no_wait = model.no_wait;
-  context.shares = model.shares;
   context.weight = model.Weight(rank, size);
   context.transport = "sim";
   context.update = [this](BlockIndex b, uint64_t step) {

@@ -60,9 +60,6 @@ struct SimModel {
   // Of the replicas in means, by rank, repeated from the start; they are divided by their mean. Empty: all equal.
   std::vector<double> weights = {};
 
-  bool no_wait = false;  // as in ExchangeContext, as is the next
-  std::vector<int64_t> shares = {};
-
   // What each worker computes on; null: a plain device of the processor.
   std::function<std::unique_ptr<Device>()> device = nullptr;
 

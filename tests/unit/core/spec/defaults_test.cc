@@ -95,11 +95,6 @@ TEST(ExchangeDefaults, AdamMatchesAllFreshWorkers) {
   EXPECT_EQ(WorkersToMatch(fresh, 64), 64);
   EXPECT_EQ(WorkersToMatch(PlanFor(TunedScript(), 64, false), 64), 32);
   EXPECT_EQ(WorkersToMatch(PlanFor(TunedScript(), 4), 4), 4);
-
-  std::vector<int64_t> shares(64, ExchangeTuning::kFullShare);
-  shares[3] = 30;
-  EXPECT_EQ(WorkersToMatch(OutOfLockStep(fresh, shares, 0), 64), 63);
-  EXPECT_EQ(WorkersToMatch(OutOfLockStep(fresh, shares, 3), 64), 8);
 }
 
 TEST(ExchangeDefaults, SeldomMixingGetsLessCorrection) {

@@ -67,7 +67,7 @@ TEST(ExchangeUse, ASettingThatTheMethodDoesNotReadIsWarnedOf) {
       {"fragments", "2", {"gossip-grad", "local-sgd", "sign-mean"}},
       {"outer_learning_rate", "1", {}},
       {"outer_momentum", "0.5", {}},
-      {"staleness_bound", "4", {"gossip-grad", "gosgd", "ad-psgd", "easgd"}},
+      {"staleness_bound", "4", {"gosgd", "ad-psgd", "easgd"}},
       {"norm_limit",
        "7",
        {"gossip-grad", "d-psgd", "sgp", "gosgd", "ad-psgd", "easgd", "sign-mean"}},
@@ -131,6 +131,33 @@ TEST(ExchangeUse, ASettingThatAnotherOneMakesUselessIsWarnedOf) {
 
 TEST(ExchangeUse, LocalSgdOverlapsOnlyFragments) {
   EXPECT_THAT(Warned(With("local-sgd", {"overlap=none", "fragments=2"})), IsEmpty());
+}
+
+TEST(ExchangeUse, SamplesGoBySpeedWhereWorkersWaitForEachOther) {
+  const std::vector<std::string> others = {"hybrid", "ad-psgd", "gosgd", "easgd", "none"};
+  for (const absl::string_view algorithm : AlgorithmNames()) {
+    EXPECT_EQ(MayShareBySpeed(With(algorithm, {})), !std::ranges::contains(others, algorithm))
+        << algorithm;
+    EXPECT_FALSE(MayShareBySpeed(With(algorithm, {"adaptive_deadline=false"}))) << algorithm;
+  }
+  EXPECT_TRUE(MayShareBySpeed(With("easgd", {"asynchronous=false"})));
+  EXPECT_TRUE(MayShareBySpeed(With("gossip-grad", {"schedule=hierarchical"})));
+  EXPECT_TRUE(MayShareBySpeed(With("local-sgd", {"outer_optimizer=nesterov"})));
+  EXPECT_FALSE(MayShareBySpeed(With("cocod", {"proportional_batches=true"})));
+  JobSpec deterministic = With("allreduce", {}), ddp = deterministic;
+  deterministic.train.deterministic = true;
+  ddp.script.ddp = true;
+  EXPECT_FALSE(MayShareBySpeed(deterministic));
+  EXPECT_FALSE(MayShareBySpeed(ddp));
+}
+
+TEST(ExchangeUse, SharesChangeNoSetting) {
+  const JobSpec spec = With("gossip-grad", {"partners=3", "average_every=10"});
+  const ExchangeTuning tuning = {.shares = {64, 13, 64, 64}};
+  EXPECT_EQ(Tuned(spec, tuning), spec);
+  const absl::StatusOr<ExchangePlan> plan = ResolveExchange(spec, tuning, 4);
+  ASSERT_TRUE(plan.ok()) << plan.status();
+  EXPECT_FALSE(plan->asynchronous);
 }
 
 // Released job files may have such a period, so it is no error.

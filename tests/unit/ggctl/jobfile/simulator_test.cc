@@ -239,11 +239,15 @@ TEST(Simulator, SpreadCostsMostWhereAllWait) {
 }
 
 TEST(Simulator, AStragglerSetsThePaceUnlessOthersTakeItsSamples) {
-  Sets sets = {"stragglers.count=1", "stragglers.slowdown=4", "network.bandwidth=1TB/s"};
-  for (const char* algorithm : {"allreduce", "d-psgd", "cocod", "gosgd"}) {
-    EXPECT_NEAR(Step(algorithm, 4, sets), 4, 1e-3) << algorithm;
+  Sets sets = {"stragglers.count=1", "stragglers.slowdown=4", "network.bandwidth=1TB/s",
+               "model.batch_size=32"};
+  EXPECT_NEAR(Step("gosgd", 4, sets), 4, 1e-3);
+  for (const char* algorithm : {"allreduce", "gossip-grad", "d-psgd", "cocod"}) {
+    const Prediction result = On(algorithm, 4, sets);
+    EXPECT_NEAR(result.step_seconds, 1, 1e-3) << algorithm;
+    EXPECT_NEAR(result.speedup(), 3.25, 1e-2) << algorithm;
+    EXPECT_EQ(result.samples_per_step, 3.25 * 32) << algorithm;
   }
-  EXPECT_NEAR(Step("gossip-grad", 4, sets), 4 / 3.25, 1e-3);
   sets.insert(sets.end(),
               {"exchange.adaptive_deadline=false", "exchange.proportional_batches=true"});
   EXPECT_NEAR(Step("gossip-grad", 4, sets), 4, 1e-3);
@@ -259,13 +263,14 @@ TEST(Simulator, AllWorkersMayBeStragglersButNoMore) {
               HasSubstr("more stragglers than workers"));
 }
 
-TEST(Simulator, GossipThatStopsWaitingTakesNoAveragesAndSendsNoTopk) {
-  const Prediction result =
-      On("gossip-grad", 4,
-         {"stragglers.count=1", "stragglers.slowdown=4", "exchange.average_every=2",
-          "exchange.payload=gradients", "exchange.encoding=topk"});
-  EXPECT_NEAR(result.step_seconds, 4 / 3.25, 1e-6);
-  EXPECT_DOUBLE_EQ(result.bytes_per_step, EncodedBytes("int8", 1, 1'000'000));
+TEST(Simulator, FastWorkersFillAGlobalBatch) {
+  Cluster cluster = Plain({"stragglers.count=1", "stragglers.slowdown=4", "network.bandwidth=1TB/s",
+                           "model.batch_size=32"});
+  cluster.global_batch = 13 * 16;
+  const absl::StatusOr<Prediction> result = Predict(cluster, "allreduce", 4, 1);
+  ASSERT_TRUE(result.ok()) << result.status();
+  EXPECT_EQ(result->samples_per_step, 13 * 16);
+  EXPECT_NEAR(result->step_seconds, 2, 1e-3);
 }
 
 TEST(Simulator, AnExactAverageWaitsForTheSlowest) {

@@ -37,7 +37,7 @@ std::shared_ptr<SignMessage> RandomSigns(const SignLayout& layout, BlockRange st
 std::vector<uint8_t> SignAnswers(const std::shared_ptr<const SignLayout>& layout, int cpus) {
   const BlockRange strip = {1, layout->all().end - 1};
   EXPECT_EQ(SignOwnerThreads(static_cast<double>((strip.end - 1) * kSignBlock), cpus), cpus);
-  SignOwner owner(layout, {strip}, {{1, true}, {1, true}}, 0.5F, 0, 0);
+  SignOwner owner(layout, {strip}, {{.members = 1}, {.members = 1}}, 0.5F, 0, 0);
   std::vector<uint8_t> bytes;
   for (uint32_t step = 1; step <= 3; ++step) {
     const SignOwner::Batch batch = {
