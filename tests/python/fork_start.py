@@ -15,11 +15,11 @@ class ForkServer(subprocess.Popen):
         super().__exit__(*error)
 
 
-def start_fork_server(address, **variables):
+def start_fork_server(address, python=sys.executable, **variables):
     """Returns the process, which ends with its `with` block, or with this one. Clients may connect at once."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as listener:
         listener.bind(address)
         listener.listen()
-        command = [sys.executable, "-u", Path(__file__).with_name("fork_server.py"), str(listener.fileno())]
+        command = [python, "-u", Path(__file__).with_name("fork_server.py"), str(listener.fileno())]
         environment = dict(os.environ, TEST_TOKEN="-" * 64, **variables)
         return ForkServer(command, stdin=subprocess.PIPE, pass_fds=[listener.fileno()], env=environment)
