@@ -61,7 +61,8 @@ Counts FillTo(int64_t total, Counts samples, const Counts& units, const Speeds& 
 }
 
 Counts LeastBatches(const ShareRule& rule, Counts batches) {
-  for (int64_t& batch : batches) batch = std::min(batch, std::max(rule.least_batch, rule.processes));
+  for (int64_t& batch : batches)
+    batch = std::min(batch, std::max(rule.least_batch, rule.processes));
   return batches;
 }
 

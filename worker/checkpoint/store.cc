@@ -232,21 +232,13 @@ std::string PathOfFile(const StoredCheckpoint& checkpoint, const CheckpointManif
   return listed ? PathOf(checkpoint.folder, name) : "";
 }
 
-void DeleteOldCheckpoints(const std::string& run_folder, const CheckpointId& next, int64_t keep,
-                          absl::Duration lag) {
+void DeleteOldCheckpoints(const std::string& run_folder, const CheckpointId& next, int64_t keep) {
   std::vector<StoredCheckpoint> old = ListCheckpoints(run_folder);
   // Others may be ahead in writing it.
   std::erase_if(old, [&](const StoredCheckpoint& c) { return c.id >= next; });
   const std::string fullest = FullestOf(old);
-  const auto may_be_completed = [&](const StoredCheckpoint& checkpoint) {
-    if (lag <= absl::ZeroDuration() || checkpoint.id.view != next.view) return false;
-    std::error_code error;
-    const fs::file_time_type written = fs::last_write_time(checkpoint.folder, error);
-    return !error && absl::FromChrono(fs::file_time_type::clock::now() - written) < lag &&
-           (checkpoint.replicas.empty() || !HasAllReplicas(checkpoint));
-  };
   for (const StoredCheckpoint& checkpoint : old) {
-    if (keep <= 0 && checkpoint.folder != fullest && !may_be_completed(checkpoint)) {
+    if (keep <= 0 && checkpoint.folder != fullest) {
       std::error_code ignored;  // another worker may be at it
       fs::remove_all(checkpoint.folder, ignored);
     }

@@ -54,9 +54,7 @@ std::string PathOfFile(const StoredCheckpoint& checkpoint, const CheckpointManif
 
 // Of the checkpoints before `next`, all that are older than the newest `keep` in which there is a replica, but for the newest of which the
 // folder has every replica, or else the most: a nearly full disk may take only parts of all later ones. What cannot be deleted stays.
-// So does an incomplete one of the same view that was written to within `lag`: a slower worker may still add its replica.
-void DeleteOldCheckpoints(const std::string& run_folder, const CheckpointId& next, int64_t keep,
-                          absl::Duration lag = absl::ZeroDuration());
+void DeleteOldCheckpoints(const std::string& run_folder, const CheckpointId& next, int64_t keep);
 
 }  // namespace gg
 

@@ -22,9 +22,6 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// Out of lock step, new shares are due long before a member is so far behind.
-constexpr absl::Duration kMaxMemberLag = absl::Seconds(30);
-
 constexpr absl::string_view kResumeFrom = "spec.checkpoint.resume_from";
 
 // Who has no replica of its own number takes another: in a shared folder there are enough, in one of its own it is the one that there is.
@@ -243,8 +240,7 @@ void JobCheckpoints::Save(const TrainingState& state, const ReplicaPlace& place,
   auto write = [this, id, place, manifest = std::move(manifest), copy = *std::move(copy)] {
     const absl::Time begin = parts_.clock->Now();
     // In lock step the one before is whole on all workers: they would not have begun this one else.
-    DeleteOldCheckpoints(RunFolder(), id, spec_.checkpoint.keep - 1,
-                         place.no_wait ? kMaxMemberLag : absl::ZeroDuration());
+    DeleteOldCheckpoints(RunFolder(), id, spec_.checkpoint.keep - 1);
     const absl::StatusOr<uint64_t> bytes = WriteReplica(RunFolder(), id, manifest, copy);
     const double seconds = absl::ToDoubleSeconds(parts_.clock->Now() - begin);
     last_cost_seconds_ += seconds;

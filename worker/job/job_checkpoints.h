@@ -34,7 +34,6 @@ struct ReplicaPlace {
   Rank rank = 0;
   int workers = 1;
   TrainingPlan plan = {.steps_per_epoch = 1};
-  bool no_wait = false;   // the members write each checkpoint at different times
   int writers = 0;        // how many of the members write; 0: all
   bool is_alone = false;  // the other members take no part, and report nothing
   bool writes = true;     // whether this one does

@@ -152,8 +152,13 @@ void JobOrders::LeaveViewLocked() {
   if (!job_.has_value() || !job_->next_view.has_value()) return;
   // A departing worker has no time to finish an evaluation.
   const JobInterrupt& interrupt = job_->interrupt;
-  const auto& leave = job_->departing && interrupt.suspend ? interrupt.suspend : interrupt.leave;
-  if (leave) leave();
+  if (job_->departing && interrupt.suspend) {
+    interrupt.suspend();
+  } else if (interrupt.leave_for) {
+    interrupt.leave_for(*job_->next_view);
+  } else if (interrupt.leave) {
+    interrupt.leave();
+  }
 }
 
 void JobOrders::SuspendLocked(absl::Status why) {

@@ -27,6 +27,8 @@ struct JobInterrupt {
   std::function<void()> leave = nullptr;             // its members have changed
   // The job is over here, and keeps what it has reached: it may go on elsewhere. Empty: `stop`.
   std::function<void()> suspend = nullptr;
+  // As `leave`, for a thread that can leave together with the members that stay. Empty: `leave`.
+  std::function<void(const gossipgrad::v1::NewView&)> leave_for = nullptr;
 };
 
 class JobOrders {

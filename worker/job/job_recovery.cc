@@ -38,13 +38,9 @@ void JobRecovery::OnRendezvous(const Standing& all) {
   read_ = all.read;
 }
 
-void JobRecovery::OnTraining(const TrainingPlan& plan, bool no_wait) {
+void JobRecovery::OnTraining(const TrainingPlan& plan) {
   JobView& here = membership_.here();
-  place_ = {.view = here.view.number,
-            .rank = here.rank,
-            .workers = here.view.size(),
-            .plan = plan,
-            .no_wait = no_wait};
+  place_ = {.view = here.view.number, .rank = here.rank, .workers = here.view.size(), .plan = plan};
   const int64_t replicas = spec_.checkpoint.replicas;
   if (checkpoints_.writes() && replicas > 0 && replicas < here.view.size()) {
     place_.writers = static_cast<int>(replicas);

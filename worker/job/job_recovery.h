@@ -32,7 +32,7 @@ class JobRecovery {
   // A rendezvous has found `all`, which the next training begins with.
   void OnRendezvous(const Standing& all);
   // The replica is about to be trained in the present view.
-  void OnTraining(const TrainingPlan& plan, bool no_wait);
+  void OnTraining(const TrainingPlan& plan);
   // After each of its steps, if the job takes checkpoints by the clock.
   void OnStep(const TrainingState& state);
   // That training is over; the view is still the present one.

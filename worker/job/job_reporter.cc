@@ -84,6 +84,16 @@ void JobReporter::OnProgress(const TrainProgress& progress) {
   out.set_ring_bytes_per_step(progress.ring_bytes_per_step);
   out.set_signs_seconds(progress.signs_seconds);
   out.set_has_rare_rows(progress.has_rare_rows);
+  if (const Sharing& own = progress.sharing; own.samples > 0) {
+    gossipgrad::v1::Sharing& sharing = *out.mutable_sharing();
+    sharing.set_samples(own.samples);
+    sharing.set_batch(own.batch);
+    sharing.set_global_batch(own.rule.global_batch);
+    sharing.set_least_batch(own.rule.least_batch);
+    sharing.set_processes(own.rule.processes);
+    sharing.set_held_until(own.held_until);
+    sharing.set_draws_own_batches(own.draws_own_batches);
+  }
   out.mutable_logged()->insert(progress.logged.begin(), progress.logged.end());
   if (p_.group != nullptr) {
     std::string transport = TransportText();

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <ranges>
+#include <set>
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
@@ -47,16 +48,26 @@ uint64_t FingerprintOfSchedule(const JobSpec& spec, const View& view) {
   return schedule.ok() ? ScheduleFingerprint(**schedule) : 0;
 }
 
+std::vector<Rank> RanksStayingIn(const View& view, const gossipgrad::v1::View& next) {
+  std::set<std::string> ids;
+  for (const auto& member : next.members()) ids.insert(member.worker_id());
+  std::vector<Rank> staying;
+  for (Rank rank = 0; rank < view.size(); ++rank) {
+    if (ids.contains(view.members[static_cast<size_t>(rank)].worker_id)) staying.push_back(rank);
+  }
+  return staying;
+}
+
 std::string TuningText(const ExchangeTuning& tuning) {
   std::vector<std::string> words;
-  if (tuning.no_wait()) words.push_back("shares=" + absl::StrJoin(tuning.shares, ","));
+  if (!tuning.shares.empty()) words.push_back("shares=" + absl::StrJoin(tuning.shares, ","));
   if (!tuning.algorithm.empty()) words.push_back("algorithm=" + tuning.algorithm);
   if (!tuning.payload.empty()) words.push_back("payload=" + tuning.payload);
   if (!tuning.overlap.empty()) words.push_back("overlap=" + tuning.overlap);
   if (!tuning.encoding.empty()) words.push_back("encoding=" + tuning.encoding);
   if (tuning.fragments > 0) words.push_back(absl::StrCat("fragments=", tuning.fragments));
   if (tuning.period > 0) words.push_back(absl::StrCat("period=", tuning.period));
-  if (tuning.ring_paused || tuning.no_wait()) words.emplace_back("ring=paused");
+  if (tuning.ring_paused) words.emplace_back("ring=paused");
   return absl::StrJoin(words, " ");
 }
 
@@ -189,7 +200,7 @@ JobRun::Next JobRun::Start() {
 
 JobRun::Next JobRun::Train() {
   phase_ = FailurePhase::kTraining;
-  recovery_->OnTraining(plan_, tuning_.no_wait());
+  recovery_->OnTraining(plan_);
   if (here().group != nullptr) {
     barrier_.emplace(here(), orders_, *parts_.clock,
                      absl::Seconds(spec_.exchange.deadline_seconds));
@@ -203,6 +214,14 @@ JobRun::Next JobRun::Train() {
   };
   JobInterrupt interrupt{.stop = and_barrier(&Trainer::Stop),
                          .leave = and_barrier(&Trainer::LeaveView)};
+  if (parts_.clock == &RealClock()) {
+    interrupt.leave_for =
+        [this, leave = and_barrier(&Trainer::LeaveViewWith)](const gossipgrad::v1::NewView& order) {
+          const bool changes_shares = order.view().members_size() == here().view.size() &&
+                                      FromProto(order.tuning()).shares != tuning_.shares;
+          leave(RanksStayingIn(here().view, order.view()), changes_shares);
+        };
+  }
   const bool writes = recovery_->checkpoints().writes();
   if (writes) orders_.KeepState();
   if (writes || HandsOver()) interrupt.suspend = and_barrier(&Trainer::Suspend);
@@ -405,8 +424,8 @@ JobRun::Next JobRun::NextTraining(TrainingState last) {
   recovery_->checkpoints().Finish();
   MakeRecovery();
   GG_RETURN_IF_ERROR(recovery_->checkpoints().Check(*workload_, *here().reporter));
-  GG_ASSIGN_OR_RETURN(
-      plan_, workload_->Plan(std::vector(here().view.members.size(), workload_->batch_size())));
+  const std::vector batches(here().view.members.size(), workload_->batch_size());
+  GG_ASSIGN_OR_RETURN(plan_, workload_->Plan(SamplesOfStep(workload_->share_rule(), batches, {})));
   ReportPrepared(here().view);
   const uint64_t checkpoints = std::exchange(last.standing, Untrained().standing).checkpoints;
   carried_ = std::move(last);
@@ -522,10 +541,10 @@ absl::Status JobRun::MakeTrainer(std::vector<int64_t> batches, std::optional<Sta
     context.save_alone = [this](const TrainingState& state) { recovery_->SaveAlone(state); };
     context.saved_by_other = [this] { return orders_.last_checkpoint(); };
   }
-  if (pauses_.has_value()) context.paused = [this] { return pauses_->Total(); };
-  if (const WorkloadFacts facts = workload_->facts();
-      pauses_.has_value() && !facts.prefers_lock_step)
-    context.core_wait = [pid = facts.compute_pid] { return CoreWait(pid); };
+  if (pauses_.has_value()) {
+    context.paused = [this] { return pauses_->Total(); };
+    context.core_wait = [pid = workload_->facts().compute_pid] { return CoreWait(pid); };
+  }
   if (spec_.workers.partition == "pause-minority")
     context.cut_off = [this] { return membership_.CutOff(); };
   GG_ASSIGN_OR_RETURN(trainer_, Trainer::Make(std::move(context)));

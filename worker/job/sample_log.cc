@@ -3,6 +3,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 
 namespace gg {
 namespace {
@@ -40,6 +41,10 @@ void SampleLog::OnRestored(const Standing& own) {
 
 void SampleLog::OnInherited(const std::map<uint64_t, SampleSet>& read) {
   log_.Debug("samples inherited", {{"job", job_id_}, {"epochs", SamplesText(read)}});
+}
+
+void SampleLog::OnShared(absl::Span<const int64_t> samples) {
+  log_.Debug("samples shared", {{"job", job_id_}, {"batches", absl::StrJoin(samples, ",")}});
 }
 
 void SampleLog::OnEntered(uint64_t epoch) {

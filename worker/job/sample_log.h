@@ -29,6 +29,7 @@ class SampleLog final : public SampleWitness {
   void OnRestored(const Standing& own);
   // What it brings there for members that have left, by epoch.
   void OnInherited(const std::map<uint64_t, SampleSet>& read);
+  void OnShared(absl::Span<const int64_t> samples) override;
   void OnEntered(uint64_t epoch) override;
   void OnDealt(uint64_t epoch, const SampleSet& known, absl::Span<const SampleId> part) override;
   void OnRead(absl::Span<const int64_t> slots, absl::Span<const SampleId> samples) override;

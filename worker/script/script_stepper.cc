@@ -10,7 +10,6 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "core/spec/averages.h"
-#include "core/spec/choices.h"
 #include "core/spec/exchange/coded.h"
 #include "core/spec/exchange/plan.h"
 #include "core/status.h"
@@ -61,7 +60,6 @@ class ScriptStepper final : public Stepper {
       : shared_(parts, context),
         gradients_(view_.exchange.payload == Payload::kGradients),
         step_metrics_(*view_.metrics, *context_.phases) {
-    shared_.history.left_lock_step |= shared_.no_wait();
     if (shared_.declared.rounds) round_end_.emplace(shared_, reader_, collectives_, stop_);
   }
 
@@ -207,6 +205,13 @@ class ScriptStepper final : public Stepper {
     return absl::OkStatus();
   }
 
+  bool TakesOtherShares() const override {
+    return script_.resizes() != ScriptSession::Resizes::kNever;
+  }
+  uint64_t HeldUntil() const override {
+    return script_.resizes() == ScriptSession::Resizes::kBetweenLoops ? reader_.end_of_epoch() : 0;
+  }
+
   void UpdateState() override { reader_.UpdateState(); }
   void StopWaiting() override { shared_.StopWaiting(); }
 
@@ -227,11 +232,11 @@ class ScriptStepper final : public Stepper {
   }
 
   absl::StatusOr<std::shared_ptr<MessageCodec>> MakeCodec(const std::vector<Parcel>& parcels,
-                                                           const std::string& encoding,
-                                                           uint64_t seed) {
+                                                          const std::string& encoding,
+                                                          uint64_t seed) {
     const ExchangeSpec& spec = view_.spec.exchange;
     const ScriptCodec::Options options = {
-        .seed = seed, .encoding = encoding, .is_awaited = !shared_.no_wait() && spec.period <= 1};
+        .seed = seed, .encoding = encoding, .is_awaited = spec.period <= 1};
     GG_ASSIGN_OR_RETURN(codec_,
                         ScriptCodec::Create(*shared_.parts.device, script_, parcels, options));
     return codec_;
@@ -251,12 +256,6 @@ class ScriptStepper final : public Stepper {
                        "for the same quality: ",
                        shared_.declared.momentum_obstacle));
     }
-    if (shared_.declared.steps > 0 && !shared_.declared.gaps &&
-        !IsChosen(view_.spec, "spec.exchange.adaptive_deadline")) {
-      collectives_.AskForLockStep(
-          "job.steps() gives every worker each number, so the job stays in lock step and waits for "
-          "stragglers; job.rounds(), or job.steps(n, gaps=True) with job.every(), avoids the wait");
-    }
     if (AwaitsHandover()) {
       const PhaseTimer::Scope scope(*context_.phases, Phase::kCommWait);
       // Whoever is missing is the coordinator's business.
@@ -273,15 +272,6 @@ class ScriptStepper final : public Stepper {
 
   absl::Status EndScriptsEpoch(uint64_t end) {
     shared_.MarkIdle();
-    // A script that is about to meet the others would wait for the slowest anyway. It waits here,
-    // within the epoch, so that a view with new shares gives it more samples instead of aborting
-    // its meeting.
-    if (shared_.no_wait() && !shared_.alone() && shared_.history.met_after_epoch) {
-      shared_.Reach(end - 1, Place::kEpochEnd);
-      absl::Status met = shared_.meetings->AwaitAll(shared_.collective_timeout());
-      if (absl::IsAborted(met)) return met;
-    }
-    shared_.history.met_after_epoch = false;
     shared_.history.of_calls.has_ended_epoch = true;
     shared_.Reach(end, Place::kEvaluation);
     GG_RETURN_IF_ERROR(script_.Answer(
@@ -351,7 +341,7 @@ class ScriptStepper final : public Stepper {
 
   absl::Status AwaitGradients() {
     for (;;) {
-      GG_RETURN_IF_ERROR(collectives_.Await(IsLastBareStep()));
+      GG_RETURN_IF_ERROR(collectives_.Await());
       if (!script_.parked_in(ScriptRequest::kBucket)) return absl::OkStatus();
       nlohmann::json keys = script_.request().keys;
       const nlohmann::json &ready = keys["ready"], &needed = keys["needed"];
@@ -368,29 +358,25 @@ class ScriptStepper final : public Stepper {
   }
 
   ScriptFrame StepAnswer() {
-    const bool deals = shared_.declared.steps == 0 && reader_.first_of_epoch();
     const uint64_t begin = context_.plan.BeginOf(reader_.epoch());
-    return {"step",
-            {{"step", reader_.step()},
-             {"highest_step", shared_.history.of_calls.highest_step},
-             {"epoch", reader_.epoch()},
-             {"within",
-              {reader_.position() - begin, reader_.next() - begin, reader_.end_of_epoch() - begin}},
-             {"steps_per_epoch", context_.plan.steps_per_epoch},
-             {"total_steps", context_.plan.total_steps},
-             {"batch_size", reader_.batch_size()},
-             {"rank", view_.rank},
-             {"size", view_.size},
-             {"view", view_.number},
-             {"no_wait", shared_.no_wait()},
-             {"unmixed_workers", WorkersToMatch(view_.exchange.mix_steps, view_.size)},
-             {"matched_workers", WorkersToMatch(view_.exchange, view_.size)},
-             {"mixes", shared_.mixing != nullptr},
-             {"signs", sends_signs()},
-             {"fresh", view_.exchange.fresh_workers > 0 && !shared_.alone()},
-             {"bucket", buckets_ == nullptr ? 0 : buckets_->bucket_floats()},
-             {"deal", deals}},
-            deals ? reader_.ShardBytes() : ""};
+    ScriptFrame step{"step",
+                     {{"step", reader_.step()},
+                      {"highest_step", shared_.history.of_calls.highest_step},
+                      {"epoch", reader_.epoch()},
+                      {"within", {reader_.step() - begin, reader_.end_of_epoch() - begin}},
+                      {"steps_per_epoch", context_.plan.steps_per_epoch},
+                      {"total_steps", context_.plan.total_steps},
+                      {"rank", view_.rank},
+                      {"size", view_.size},
+                      {"view", view_.number},
+                      {"unmixed_workers", WorkersToMatch(view_.exchange.mix_steps, view_.size)},
+                      {"matched_workers", WorkersToMatch(view_.exchange, view_.size)},
+                      {"mixes", shared_.mixing != nullptr},
+                      {"signs", sends_signs()},
+                      {"fresh", view_.exchange.fresh_workers > 0 && !shared_.alone()},
+                      {"bucket", buckets_ == nullptr ? 0 : buckets_->bucket_floats()}}};
+    reader_.Describe(step);
+    return step;
   }
 
   // The exchange's call, once in a step. Where weights travel, the script has updated them already.
@@ -421,10 +407,8 @@ class ScriptStepper final : public Stepper {
     return {bytes, bytes + squares.size() * sizeof(CodedSquares)};
   }
 
-  bool IsLastBareStep() const { return shared_.declared.steps > 0 && reader_.last_of_job(); }
-
   absl::Status AwaitEndOfStep() {
-    GG_RETURN_IF_ERROR(collectives_.AwaitNext(IsLastBareStep()));
+    GG_RETURN_IF_ERROR(collectives_.AwaitNext());
     shared_.Reach(reader_.step(), Place::kStepped);
     return absl::OkStatus();
   }
@@ -438,13 +422,9 @@ class ScriptStepper final : public Stepper {
   }
 
   bool IsCheckDue() const {
-    const uint64_t step = reader_.step();
-    bool due = context_.numbers->done() % kFiniteCheckSteps == 0 || reader_.last_of_job() ||
-               reader_.last_of_epoch() || script_.finishing();
-    for (uint64_t passed = step + 1; passed <= std::max(reader_.next(), step + 1); ++passed) {
-      due = due || CheckpointDue(view_.spec.checkpoint, context_.plan, passed);
-    }
-    return due;
+    return context_.numbers->done() % kFiniteCheckSteps == 0 || reader_.last_of_epoch() ||
+           script_.finishing() ||
+           CheckpointDue(view_.spec.checkpoint, context_.plan, reader_.next());
   }
 
   absl::Status CheckWeights() override {

@@ -103,9 +103,9 @@ class ScriptWorkload final : public Workload {
     }
     all_encode_ = declared_.codec != 0;
     all_keep_signs_ = declared_.cuts.has_value();
-    GG_ASSIGN_OR_RETURN(
-        const TrainingPlan plan,
-        Plan(std::vector<int64_t>(static_cast<size_t>(options_.size), batch_size())));
+    rule_ = declared_.rule;
+    const std::vector batches(static_cast<size_t>(options_.size), batch_size());
+    GG_ASSIGN_OR_RETURN(const TrainingPlan plan, Plan(SamplesOfStep(rule_, batches, {})));
     GG_ASSIGN_OR_RETURN(SharedArena shared, MakeSharedArena(declared_));
     arena_ = std::move(shared.arena);
     second_moments_ = shared.second_moments;
@@ -130,6 +130,7 @@ class ScriptWorkload final : public Workload {
   Stream& stream() override { return *stream_; }
   int64_t samples() const override { return declared_.samples; }
   int64_t batch_size() const override { return declared_.batch_size; }
+  ShareRule share_rule() const override { return rule_; }
 
   void SkipToStart(Standing& all) const override {
     const auto per_epoch = declared_.steps > 0 ? static_cast<uint64_t>(samples()) : 1;
@@ -139,37 +140,35 @@ class ScriptWorkload final : public Workload {
   // Checkpoints record only `data`, so a resumed job may have more epochs or another batch size.
   // It is 0 exactly if there are no samples, which the coordinator goes by.
   WorkloadFacts facts() const override {
-    return {
-        .data = declared_.steps > 0 ? 0 : StableHash(EpochText()),
-        .model = StableHash(
-            absl::StrJoin(declared_.lengths, " ") +
-            absl::StrJoin(
-                std::tuple(kScriptProtocolVersion, declared_.model, declared_.weight_floats,
-                           batch_size(), declared_.epochs, declared_.steps, declared_.last_samples,
-                           declared_.global_batch, declared_.dataset, int{declared_.rounds}),
-                " ")),
-        .starts_unequal = true,
-        .sends_16_bits =
-            all_encode_ && declared_.has_16_bits && GossipsThroughSlots(options_.spec.exchange),
-        .prefers_lock_step = !declared_.rounds,
-        .compute_pid = session_.pid(),
-        .relocates = !declared_.lengths.empty(),
-        .training = training_,
-        .traits = declared_.description.traits,
-        .device = declared_.description.device,
-        .rounds = declared_.rounds,
-        .mixes_momentum = declared_.momentum != 0,
-        .set_up_results = declared_.description.set_up_results};
+    return {.data = declared_.steps > 0 ? 0 : StableHash(EpochText()),
+            .model = StableHash(
+                absl::StrJoin(declared_.lengths, " ") +
+                absl::StrJoin(
+                    std::tuple(kScriptProtocolVersion, declared_.model, declared_.weight_floats,
+                               rule_.global_batch > 0 ? 0 : batch_size(), declared_.epochs,
+                               declared_.steps, declared_.last_samples, rule_.global_batch,
+                               rule_.processes, declared_.dataset, int{declared_.rounds}),
+                    " ")),
+            .starts_unequal = true,
+            .sends_16_bits =
+                all_encode_ && declared_.has_16_bits && GossipsThroughSlots(options_.spec.exchange),
+            .draws_own_batches = declared_.steps > 0,
+            .compute_pid = session_.pid(),
+            .relocates = !declared_.lengths.empty(),
+            .training = training_,
+            .traits = declared_.description.traits,
+            .device = declared_.description.device,
+            .rounds = declared_.rounds,
+            .mixes_momentum = declared_.momentum != 0,
+            .set_up_results = declared_.description.set_up_results};
   }
 
-  absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const override {
+  absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& of_step) const override {
     if (declared_.steps > 0) {
       return TrainingPlan{.steps_per_epoch = static_cast<uint64_t>(samples()),
                           .total_steps = declared_.steps,
                           .saves_last = true};
     }
-    const std::vector<int64_t> of_step(batches.size(),
-                                       declared_.StepSamples(static_cast<int>(batches.size())));
     const auto steps = static_cast<uint64_t>(StepsFor(samples(), of_step));
     const auto last = static_cast<uint64_t>(StepsFor(declared_.last_samples, of_step));
     if (steps * declared_.epochs > kMaxScriptSteps) {
@@ -205,7 +204,8 @@ class ScriptWorkload final : public Workload {
 
   absl::Status CompareMembers(const Standing& all, const ExchangeSpec& exchange,
                               const KeepCommon& keep_common) override {
-    std::vector<uint64_t> traits = {declared_.codec, 0};
+    std::vector<uint64_t> traits = {declared_.codec, 0,
+                                    static_cast<uint64_t>(declared_.rule.least_batch)};
     // The scripts of a new run have made their weights equal, unless they loaded others since.
     if (std::ranges::count(all.has_model, true) == 0) {
       GG_ASSIGN_OR_RETURN(const std::string weights, session_.GetState("fingerprint"));
@@ -223,8 +223,9 @@ class ScriptWorkload final : public Workload {
     all_mix_momentum_ = wants_momentum_ && traits.back() != 0;
     // Hooks that only some members have are a logger's.
     exact_gradients_ = is_coded && traits.back() != 0 ? declared_.exact_gradients : std::set<int>();
-    const bool keep_signs = signs && traits[0] != 0 && traits[2] != 0;
+    const bool keep_signs = signs && traits[0] != 0 && traits[3] != 0;
     if (std::exchange(all_keep_signs_, keep_signs) != keep_signs) sign_replica = nullptr;
+    rule_.least_batch = static_cast<int64_t>(traits[2]);
     all_encode_ = traits[0] != 0;
     all_equal_ = traits[1] != 0;
     return absl::OkStatus();
@@ -426,6 +427,7 @@ class ScriptWorkload final : public Workload {
   bool all_encode_ = false, all_equal_ = false, all_keep_signs_ = false;
   bool wants_momentum_ = false, all_mix_momentum_ = false;
   std::set<int> exact_gradients_;
+  ShareRule rule_;  // The shape of their batches is fixed unless all say the same.
 };
 
 }  // namespace

@@ -35,14 +35,6 @@ inline uint64_t NextCheckpointOrEnd(const CheckpointSpec& spec, const TrainingPl
   return std::max(next, finished);
 }
 
-// How many are due after a step that leads from position `from` to `to`.
-inline uint64_t CheckpointsDue(const CheckpointSpec& spec, const TrainingPlan& plan, uint64_t from,
-                               uint64_t to) {
-  uint64_t due = 0;
-  while (from < to) due += CheckpointDue(spec, plan, ++from) ? 1 : 0;
-  return due;
-}
-
 }  // namespace gg
 
 #endif  // GOSSIPGRAD_WORKER_TRAIN_CHECKPOINT_DUE_H_

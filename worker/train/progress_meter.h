@@ -44,6 +44,7 @@ class ProgressMeter {
     progress_.ring_bytes_per_step = ring_bytes_per_step;
   }
   void SetSignsSeconds(double seconds) { progress_.signs_seconds = seconds; }
+  void SetSharing(const Sharing& sharing) { progress_.sharing = sharing; }
   void SetHasRareRows(bool has) { progress_.has_rare_rows = has; }
   const TrainProgress& last() const { return progress_; }
 

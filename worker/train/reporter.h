@@ -28,7 +28,7 @@ struct Pairing {
   uint64_t round = 0;
 };
 
-// As gossipgrad.v1.Sharing.
+// As gossipgrad.v1.Sharing, which is absent where `samples` is 0.
 struct Sharing {
   int64_t samples = 0;
   int64_t batch = 0;

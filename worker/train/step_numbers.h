@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Two ways to count steps. Rates, epochs and the end of a run go by positions: step s is the s-th of a run that always had the present
-// number of workers, so that a change of members may skip some, and unequal shares skip or repeat some. The exchange counts the steps of its view, one by one from 0. In a run
+// number of workers, so that a change of members may skip some. The exchange counts the steps of its view, one by one from 0. In a run
 // whose members stay they are the same.
 // Thread-safety: thread-compatible.
 #ifndef GOSSIPGRAD_WORKER_TRAIN_STEP_NUMBERS_H_

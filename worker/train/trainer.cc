@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/rng.h"
+#include "core/shares.h"
 #include "core/spec/exchange/defaults.h"
 #include "core/spec/exchange/plan.h"
 #include "core/status.h"
@@ -20,8 +21,6 @@ namespace {
 
 // The curve of a resumed run has only the newest epochs where there are more.
 constexpr size_t kMaxEpochsKept = 1000;
-
-constexpr absl::Duration kNoWaitFinalTimeout = absl::Minutes(30);
 
 // From this share of a step spent waiting, the link may be the reason.
 constexpr double kProbeWaitShare = 0.1;
@@ -41,13 +40,15 @@ absl::Status CheckShares(const ViewContext& view) {
   const auto valid = [](int64_t share) {
     return share >= 1 && share <= ExchangeTuning::kFullShare;
   };
-  if (shares.empty() || (std::ssize(shares) == view.size && std::ranges::all_of(shares, valid) &&
-                         MayStopWaiting(view.spec))) {
+  if (shares.empty() || (std::ssize(shares) == view.size && std::ranges::all_of(shares, valid)))
     return absl::OkStatus();
-  }
   return absl::InvalidArgumentError(
       absl::StrCat("the coordinator's shares of the samples do not fit this job and its ",
                    view.size, " workers: run the same release on the coordinator and the workers"));
+}
+
+double SumOf(const std::vector<int64_t>& samples) {
+  return static_cast<double>(std::reduce(samples.begin(), samples.end()));
 }
 
 absl::Status ViewChanged() {
@@ -83,14 +84,12 @@ absl::StatusOr<std::unique_ptr<Trainer>> Trainer::Make(TrainerContext context) {
   } else if (view.batches.empty()) {
     view.batches.assign(static_cast<size_t>(view.size), context.workload->batch_size());
   }
+  view.samples = SamplesOfStep(context.workload->share_rule(), view.batches, view.tuning.shares);
+  GG_RETURN_IF_ERROR(context.workload->TakeShare(view.samples[static_cast<size_t>(view.rank)]));
   GG_ASSIGN_OR_RETURN(view.exchange, ResolveExchange(view.spec, view.tuning, view.size,
                                                      context.workload->arena().size()));
-  if (view.tuning.no_wait()) {
-    if (!all_mix_momentum) view.exchange.fresh_workers = 0;
-    view.exchange = OutOfLockStep(view.exchange, view.tuning.shares, view.rank);
-  }
   view.spec.exchange.fragments = view.exchange.fragments;
-  GG_ASSIGN_OR_RETURN(TrainingPlan plan, context.workload->Plan(view.batches));
+  GG_ASSIGN_OR_RETURN(TrainingPlan plan, context.workload->Plan(view.samples));
   plan.note = std::move(note);
   std::unique_ptr<Trainer> trainer(new Trainer(std::move(context), std::move(plan)));
   GG_RETURN_IF_ERROR(trainer->Build());
@@ -100,7 +99,7 @@ absl::StatusOr<std::unique_ptr<Trainer>> Trainer::Make(TrainerContext context) {
 Trainer::Trainer(TrainerContext context, TrainingPlan plan)
     : c_(std::move(context)),
       plan_(std::move(plan)),
-      batch_(view_.batches[static_cast<size_t>(view_.rank)]),
+      batch_(view_.samples[static_cast<size_t>(view_.rank)]),
       turn_(resumed() ? 1 + view_.standing->SamplesRead(c_.workload->samples()) : 0),
       exchange_seed_(resumed() ? Rng(view_.spec.train.seed, "view", turn_).NextU64()
                                : view_.spec.train.seed),
@@ -109,10 +108,11 @@ Trainer::Trainer(TrainerContext context, TrainingPlan plan)
              c_.core_wait),
       state_(c_.carried) {
   state_.exchange.met.reset();  // its ranks are those of the last view
-  state_.standing.batches = {batch_};
+  state_.standing.batches = {view_.batches[static_cast<size_t>(view_.rank)]};
   if (!resumed()) state_.standing.has_model = {true};
   // A replica that was trained apart keeps its origin until it has been merged.
   if (resumed() && !view_.standing->PartedAt().has_value()) state_.standing.from = {0};
+  if (view_.group != nullptr) common_stop_.emplace(*view_.group, [this] { LeaveView(); });
 }
 
 absl::Status Trainer::Build() {
@@ -142,8 +142,6 @@ absl::Status Trainer::Build() {
   }
   ExchangeContext exchange = AmongAll();
   exchange.network_stream = &workload.stream();
-  exchange.no_wait = view_.tuning.no_wait();
-  exchange.shares = view_.tuning.shares;
   if (!view_.exchange.algorithm->sends_signs || view_.size == 1) {
     workload.sign_replica = nullptr;
   } else if (workload.sign_replica == nullptr) {
@@ -152,8 +150,9 @@ absl::Status Trainer::Build() {
   exchange.sign_replica = workload.sign_replica;
   exchange.steps_per_epoch = plan_.steps_per_epoch;
   exchange.steps_before = resumed() ? view_.standing->updates : 0;
-  const int64_t all = std::accumulate(view_.batches.begin(), view_.batches.end(), int64_t{0});
-  exchange.weight = static_cast<double>(batch_ * view_.size) / static_cast<double>(all);
+  // A share weighs the gradient instead, which is the workload's business.
+  if (view_.spec.exchange.proportional_batches)
+    exchange.weight = static_cast<double>(batch_ * view_.size) / SumOf(view_.samples);
   exchange.on_incident = [this](PartnerIncident incident) {
     // Partners leave the view as this worker does.
     if (const Exit asked = Requested(); !asked.ok() || asked->has_value()) return;
@@ -219,6 +218,19 @@ void Trainer::LeaveView() {
   waits_for_all ? exchange_->Abort(ViewChanged()) : exchange_->stragglers().StopWaiting();
 }
 
+void Trainer::LeaveViewWith(std::vector<Rank> staying, bool changes_shares) {
+  const bool all_stay = std::ssize(staying) == view_.size;
+  if (!common_stop_.has_value() || staying.size() < 2 ||
+      (!all_stay && view_.exchange.waits_for_all))
+    return LeaveView();
+  if (!all_stay) {  // The last steps must not wait for those that are gone.
+    if (entry_ != nullptr) entry_->Abort(ViewChanged());
+    stepper_->StopWaiting();
+    exchange_->stragglers().StopWaiting();
+  }
+  common_stop_->Propose(std::move(staying), changes_shares);
+}
+
 void Trainer::Suspend() {
   {
     MutexLock lock(&mu_);
@@ -262,7 +274,7 @@ Trainer::Exit Trainer::Train() {
     Exit trained = std::nullopt;
     if (begin < end && !stepper_->EndsEarly()) {
       if (std::exchange(state_.epoch, epoch) != epoch) state_.epoch_loss = state_.epoch_steps = 0;
-      trained = TrainEpoch(begin, end, share);
+      trained = TrainEpoch(begin, end);
     }
     if (view_.witness != nullptr) view_.witness->OnEnded();
     GG_RETURN_IF_EXIT(trained);
@@ -326,10 +338,10 @@ absl::Duration Trainer::SilenceTimeout() const {
                                 spec.runs_script() ? spec.script.step_timeout_seconds : 0));
 }
 
-Trainer::Exit Trainer::TrainEpoch(uint64_t begin, uint64_t end, const EpochShare& share) {
+Trainer::Exit Trainer::TrainEpoch(uint64_t begin, uint64_t end) {
   numbers_.GoOnAt(begin);
-  for (uint64_t taken = 0, step = begin; step < end;) {
-    const uint64_t next = std::min(end, begin + ++taken * share.steps / share.own_steps);
+  for (uint64_t step = begin; step < end;) {
+    if (common_stop_.has_value()) common_stop_->BeginStep(step);
     GG_RETURN_IF_EXIT(Requested());
     GG_RETURN_IF_EXIT(WaitWhileCutOff());
     state_.standing.broken_off = view_.exchange.waits_for_all;  // until it is done
@@ -337,8 +349,8 @@ Trainer::Exit Trainer::TrainEpoch(uint64_t begin, uint64_t end, const EpochShare
     if (!done.ok()) return Annotate(NoteDivergence(done.status()), absl::StrCat("step ", step));
     state_.standing.broken_off = false;
     numbers_.Done();
-    numbers_.GoOnAt(next);
-    last_position_ = std::exchange(step, next);
+    ++step;
+    if (common_stop_.has_value()) common_stop_->EndStep(stepper_->HeldUntil());
     state_.samples += done->samples.value_or(static_cast<uint64_t>(batch_));
     state_.exchange += done->exchange;
     state_.epoch_loss += done->loss;
@@ -346,6 +358,7 @@ Trainer::Exit Trainer::TrainEpoch(uint64_t begin, uint64_t end, const EpochShare
     view_.metrics->Set(GaugeId::kLearningRate, done->learning_rate);
     view_.metrics->Set(GaugeId::kEpoch, EpochsAt(step));
     meter_.Show(done->logged);
+    meter_.SetSharing(OwnSharing());
     ProbeLink(done->ring_bytes);
     if (numbers_.done() > kProbeSteps) c_.workload->start_weights.reset();
     meter_.AfterStep(step, EpochsAt(step), done->loss, done->learning_rate, state_.exchange,
@@ -360,6 +373,15 @@ Trainer::Exit Trainer::TrainEpoch(uint64_t begin, uint64_t end, const EpochShare
   GG_RETURN_IF_ERROR(stepper_->EndEpoch(end));
   // The epoch is not over if some of it belonged to a worker that is gone.
   return Requested();
+}
+
+Sharing Trainer::OwnSharing() const {
+  if (!stepper_->TakesOtherShares()) return {};
+  return {.samples = batch_,
+          .batch = view_.batches[static_cast<size_t>(view_.rank)],
+          .rule = c_.workload->share_rule(),
+          .held_until = stepper_->HeldUntil(),
+          .draws_own_batches = draws_own_batches_};
 }
 
 void Trainer::MeasureLink() {
@@ -447,8 +469,7 @@ absl::Status Trainer::ReportEpoch(uint64_t step) {
 }
 
 Trainer::Exit Trainer::Checkpoint(uint64_t step) {
-  const uint64_t due = CheckpointsDue(view_.spec.checkpoint, plan_, last_position_, step);
-  if (due == 0) {
+  if (!CheckpointDue(view_.spec.checkpoint, plan_, step)) {
     GG_RETURN_IF_ERROR(SaveByClock(step, NextCheckpointOrEnd(view_.spec.checkpoint, plan_, step)));
     return std::nullopt;
   }
@@ -465,20 +486,16 @@ Trainer::Exit Trainer::Checkpoint(uint64_t step) {
     GG_RETURN_IF_ERROR(SaveByClock(step, plan_.total_steps));
     return std::nullopt;
   }
-  if (!c_.save) return std::nullopt;
-  if (step == plan_.total_steps && plan_.saves_last) {
-    state_.standing.checkpoints += due - 1;
-    return std::nullopt;
-  }
+  if (!c_.save || (step == plan_.total_steps && plan_.saves_last)) return std::nullopt;
   GG_RETURN_IF_ERROR(Consolidate());
-  GG_RETURN_IF_ERROR(SaveInPassing(due));
+  GG_RETURN_IF_ERROR(SaveInPassing());
   phases_.Start();
   return std::nullopt;
 }
 
-absl::Status Trainer::SaveInPassing(uint64_t due) {
+absl::Status Trainer::SaveInPassing() {
   GG_RETURN_IF_ERROR(UpdateState(/*whole=*/true));
-  state_.standing.checkpoints += due;  // the same number as on workers that skip no position
+  ++state_.standing.checkpoints;
   c_.save(state_);
   return absl::OkStatus();
 }
@@ -505,10 +522,11 @@ absl::Status Trainer::SaveByClock(uint64_t step, uint64_t next) {
 absl::Status Trainer::SaveLast() {
   const bool due = c_.save && !stepper_->EndsEarly() &&
                    CheckpointDue(view_.spec.checkpoint, plan_, plan_.total_steps);
-  return due ? SaveInPassing(1) : absl::OkStatus();
+  return due ? SaveInPassing() : absl::OkStatus();
 }
 
 Trainer::Exit Trainer::Complete() {
+  if (common_stop_.has_value()) common_stop_->EndTraining();
   meter_.Completing(phases_);
   GG_RETURN_IF_ERROR(stepper_->EndTraining());
   const bool averages = view_.size > 1 && view_.spec.exchange.final_average;
@@ -519,8 +537,7 @@ Trainer::Exit Trainer::Complete() {
       averaging_ = true;
     }
     GG_RETURN_IF_EXIT(Requested());
-    const absl::Duration timeout =
-        std::max(view_.tuning.no_wait() ? kNoWaitFinalTimeout : kFinalTimeout, SilenceTimeout());
+    const absl::Duration timeout = std::max(kFinalTimeout, SilenceTimeout());
     const absl::StatusOr<double> distance =
         exchange_->AverageReplicas(view_.clock->Now() + timeout);
     lacks_only_average_ = !distance.ok() && !absl::IsInternal(distance.status()) &&
@@ -627,8 +644,7 @@ double Trainer::OthersMet() const {
   const auto skipped = static_cast<double>(now.exchanges_skipped - before.exchanges_skipped);
   // A worker that misses partners has met few of the members, however many the view has.
   const double met = view_.exchange.waits_for_all ? 1 : done > 0 ? done / (done + skipped) : 0;
-  const int64_t all = std::accumulate(view_.batches.begin(), view_.batches.end(), int64_t{0});
-  return met * static_cast<double>(all - batch_) / static_cast<double>(batch_);
+  return met * (SumOf(view_.samples) / static_cast<double>(batch_) - 1);
 }
 
 #undef GG_RETURN_IF_EXIT

@@ -2,7 +2,7 @@
 //
 // One worker's training in one view: enters the view, runs the workload's steps epoch by epoch, and
 // ends with the final average or leaves the view.
-// Thread-safety: Stop, LeaveView and Suspend may be called from any thread and only leave a note;
+// Thread-safety: Stop, Suspend and the ways to leave may be called from any thread and only leave a note;
 // the rest is for the job thread.
 #ifndef GOSSIPGRAD_WORKER_TRAIN_TRAINER_H_
 #define GOSSIPGRAD_WORKER_TRAIN_TRAINER_H_
@@ -12,6 +12,7 @@
 #include <memory>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/status/status.h"
@@ -19,6 +20,7 @@
 #include "core/sync.h"
 #include "worker/elastic/view_entry.h"
 #include "worker/exchange/exchange.h"
+#include "worker/train/common_stop.h"
 #include "worker/train/progress_meter.h"
 #include "worker/train/workload.h"
 
@@ -91,7 +93,10 @@ class Trainer {
   // Ends Run with kViewChanged between two steps, and at once where the algorithm waits for all
   // workers. A run whose steps are done finishes, unless it waits for others.
   void LeaveView();
-  // The same with kSuspended; evaluations are broken off as well.
+  // The same, but after the last step that any of the `staying` ranks has begun (common_stop.h). It
+  // needs the real clock.
+  void LeaveViewWith(std::vector<Rank> staying, bool changes_shares);
+  // As LeaveView, with kSuspended; evaluations are broken off as well.
   void Suspend();
 
  private:
@@ -116,16 +121,17 @@ class Trainer {
   Exit Train();
   absl::Status Enter();
   absl::Duration SilenceTimeout() const;
-  Exit TrainEpoch(uint64_t begin, uint64_t end, const EpochShare& share);
+  Exit TrainEpoch(uint64_t begin, uint64_t end);
+  Sharing OwnSharing() const;
   void MeasureLink();
   absl::Status KeepStartWeights();
   void ProbeLink(double ring_bytes);
   Exit WaitWhileCutOff();
   absl::Status ReportEpoch(uint64_t step);
-  // Of those that are due after the last step, which led to position `step`.
+  // If one is due after the last step, which led to position `step`.
   Exit Checkpoint(uint64_t step);
-  // Without waiting for the others. It stands for `due` checkpoints.
-  absl::Status SaveInPassing(uint64_t due);
+  // Without waiting for the others.
+  absl::Status SaveInPassing();
   absl::Status SaveLast();
   // If it is time. It leaves the exchange as it is, so that the result does not depend on the clock.
   // `next` is the position at which the replica is saved anyway.
@@ -146,7 +152,8 @@ class Trainer {
   const TrainerContext c_;
   const ViewContext& view_ = c_.view;
   const TrainingPlan plan_;
-  const int64_t batch_;
+  const int64_t batch_;  // this worker's samples of a step
+  const bool draws_own_batches_ = c_.workload->facts().draws_own_batches;
   const uint64_t turn_;  // as in StepperContext
   // The exchange counts its steps from 0 in each view, and would draw the same again by one seed.
   const uint64_t exchange_seed_;
@@ -157,7 +164,6 @@ class Trainer {
   bool lacks_only_average_ = false;
   TrainingResult result_;
   bool diverged_ = false;
-  uint64_t last_position_ = 0;                                 // of the last step
   std::optional<std::pair<uint64_t, absl::Time>> first_step_;  // its position and its end
   std::optional<LinkProbe> probe_;
   // In order of construction: the exchange ends before what it borrows.
@@ -172,6 +178,9 @@ class Trainer {
   bool leaving_ ABSL_GUARDED_BY(mu_) = false;
   bool suspended_ ABSL_GUARDED_BY(mu_) = false;
   bool averaging_ ABSL_GUARDED_BY(mu_) = false;  // all are waited for, whatever the algorithm
+
+  std::optional<CommonStop>
+      common_stop_;  // with other members; last, since its thread uses the rest
 };
 
 }  // namespace gg

@@ -67,9 +67,9 @@ struct ViewContext {
   SampleWitness* witness = nullptr;  // may be null
   // What the rendezvous of this view has found. Empty: the run begins.
   std::optional<Standing> standing = std::nullopt;
-  uint64_t number = 0;         // of the view
-  ExchangeTuning tuning = {};  // `spec` has it applied
-  ExchangePlan exchange = {};  // the trainer resolves it
+  uint64_t number = 0;                // of the view
+  ExchangeTuning tuning = {};         // `spec` has it applied
+  ExchangePlan exchange = {};         // the trainer resolves it
   std::vector<int64_t> samples = {};  // of a step, by rank; the trainer divides them
 };
 
@@ -142,6 +142,8 @@ class Stepper {
   virtual absl::Status CheckWeights() { return absl::OkStatus(); }
   // Brings StepperContext::state up to date before it is reported or stored.
   virtual void UpdateState() {}
+  // False once the workload has shown that it needs its present samples per step for good.
+  virtual bool TakesOtherShares() const { return true; }
   // The step before which the workload needs its present samples per step; 0 if it does not.
   virtual uint64_t HeldUntil() const { return 0; }
   // The view ends after the present step: peers are not waited for. From any thread.
@@ -173,8 +175,8 @@ class Workload {
 
   virtual Device& device() = 0;
   virtual ParamArena& arena() = 0;
-  virtual Stream& stream() = 0;         // where gradients are computed
-  virtual int64_t samples() const = 0;  // of an epoch
+  virtual Stream& stream() = 0;            // where gradients are computed
+  virtual int64_t samples() const = 0;     // of an epoch
   virtual int64_t batch_size() const = 0;  // the largest, whatever this worker's share is
   virtual ShareRule share_rule() const = 0;
   // Before a view's stepper is made: a step has so many samples on this worker. The replica and its

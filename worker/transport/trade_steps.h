@@ -12,7 +12,7 @@
 
 namespace gg::trade_steps {
 
-// A built-in job gives all steps to its sample ring (worker/trade/ring_link.h).
+// A built-in job gives the steps from 0 to its sample ring (worker/trade/ring_link.h).
 
 // Before any meeting, a script job gathers what its checkpoints say of its set-up, and then what
 // makes the models equal.
@@ -24,6 +24,8 @@ inline constexpr uint64_t kPerMeeting = 8;
 inline constexpr uint64_t kFirstStatePost = uint64_t{1} << 61;
 // One step for each message of a ProgressGossip.
 inline constexpr uint64_t kFirstProgress = uint64_t{1} << 62;
+// The members agree where they leave the view, also in a built-in job.
+inline constexpr uint64_t kCommonStop = uint64_t{1} << 63;
 // The last step stays unused: a member waits on it to learn that a peer is lost (kNeverSent).
 
 // A DDP job first agrees on torch's ranks and address.

@@ -29,8 +29,7 @@ absl::Status EarlyStop::EndTraining() {
   if (!stops()) {
     shared_.Reach(shared_.context.plan.total_steps, ScriptView::Place::kEvaluated);
   } else if (!shared_.alone() && shared_.view.spec.exchange.final_average) {
-    // Scripts that have seen different steps cannot be expected to decide alike.
-    if (shared_.history.left_lock_step || shared_.declared.rounds || Announced().has_value()) {
+    if (shared_.declared.rounds || Announced().has_value()) {
       shared_.meetings->AnnounceStop(shared_.history.reached);
     } else {
       agreed = shared_.meetings->AgreeToStop(std::max(kFinalTimeout, shared_.step_timeout()));
@@ -39,8 +38,8 @@ absl::Status EarlyStop::EndTraining() {
   if (Announced().has_value()) {
     // The final average then does not expect equally many steps of all. That of sign-mean never
     // does, and it travels over the very links that StopWaiting would end.
-    const bool counts_steps = !shared_.no_wait() && !shared_.equal_replicas() &&
-                              !shared_.view.exchange.algorithm->sends_signs;
+    const bool counts_steps =
+        !shared_.equal_replicas() && !shared_.view.exchange.algorithm->sends_signs;
     if (counts_steps && shared_.exchange != nullptr) shared_.exchange->stragglers().StopWaiting();
     return absl::OkStatus();
   }

@@ -22,7 +22,7 @@ class EarlyStop {
   // Follows the others, wherever they have stopped. False if none has.
   bool Follow();
   bool stops() const { return shared_.script.finishing() && !at_end_; }
-  // As Stepper::EndTraining. kFailedPrecondition: scripts in lock step have decided differently.
+  // As Stepper::EndTraining. kFailedPrecondition: the scripts have decided differently.
   absl::Status EndTraining();
 
  private:

@@ -27,7 +27,7 @@ namespace gg {
 class ScriptMeetings {
  public:
   // Places within a step, in their order. The first two follow the epoch that ends before the step.
-  enum class Place { kEvaluation, kEvaluated, kBeforeUpdate, kAfterUpdate, kStepped, kEpochEnd };
+  enum class Place { kEvaluation, kEvaluated, kBeforeUpdate, kAfterUpdate, kStepped };
 
   // Borrowed parts must outlive this. Waits end with the error of `may_continue`.
   ScriptMeetings(PeerGroup& group, ProgressGossip& gossip, Clock& clock,

@@ -154,17 +154,18 @@ class CallCompletion {
     step.keys["mixes"] = false;
     step.keys["fresh"] = shared_.view.exchange.fresh_workers > 0 && !shared_.alone();
     step.keys["deal"] = shared_.declared.steps == 0;
-    if (shared_.declared.steps == 0) step.blob = ShardFrom(first);
+    // The caller's part may be too large for this machine. The view before has had this one.
+    const uint64_t batch = own().Number("batch_size");
+    step.keys["batch_size"] = batch;
+    if (shared_.declared.steps == 0) step.blob = ShardFrom(first, batch);
     return Answer(std::move(step));
   }
 
   // Returns this member's share of the epoch from the step of `first` on, and at least a batch.
-  std::string ShardFrom(const Caller& first) const {
+  std::string ShardFrom(const Caller& first, uint64_t batch) const {
     const auto [rank, size] = RankAndSize();
     const auto samples = static_cast<uint64_t>(shared_.declared.SamplesOf(first.Number("epoch")));
-    const uint64_t batch = first.Number("batch_size");
-    const uint64_t steps_before = first.step.at("within").at(0);
-    const uint64_t read = std::min(samples, steps_before * batch * first.Number("size"));
+    const uint64_t read = samples - std::min(samples, first.Number("left"));
     const uint64_t count = std::max(batch, (samples - read + size - 1) / size);
     std::string bytes(count * sizeof(SampleId), '\0');
     auto* at = reinterpret_cast<uint8_t*>(bytes.data());

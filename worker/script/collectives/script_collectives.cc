@@ -7,12 +7,11 @@
 #include <vector>
 
 #include "absl/strings/escaping.h"
-#include "core/spec/exchange/plan.h"
 #include "core/status.h"
 
 namespace gg {
 
-absl::Status ScriptCollectives::Await(bool last_bare_step) {
+absl::Status ScriptCollectives::Await() {
   ScriptSession& script = shared_.script;
   for (;;) {
     GG_RETURN_IF_ERROR(PassOnWhileComputing());
@@ -24,24 +23,8 @@ absl::Status ScriptCollectives::Await(bool last_bare_step) {
     }
     if (!script.parked_in(ScriptRequest::kAverage) && !script.parked_in(ScriptRequest::kGather))
       return absl::OkStatus();
-    const bool needs_lock_step = !shared_.alone() && script.in_loop_body() && !last_bare_step;
-    shared_.history.met_after_epoch |= !script.in_loop_body();
-    if (needs_lock_step) {
-      AskForLockStep(
-          "the script calls job.averaged(), job.agree(), job.gather() or a collective of its "
-          "framework inside its training loop, so the job stays in lock step and waits for "
-          "stragglers; call it between epochs or rounds to avoid that");
-    }
-    constexpr char kNoLockStep[] = "the workers were not in lock step; the job now returns to it";
-    absl::StatusOr<ScriptFrame> answer = AloneAnswer(kNoLockStep);
-    const auto meet = [&] {
-      if (!needs_lock_step || !shared_.no_wait()) {
-        answer = Meet();
-      } else if (script.in_repeated_call()) {
-        shared_.meetings->AnnounceInterruption();
-        shared_.interrupted = absl::AbortedError(kNoLockStep);
-      }
-    };
+    absl::StatusOr<ScriptFrame> answer;
+    const auto meet = [&] { answer = Meet(); };
     // A member that has not skipped this step's update waits for ours, and not in the meeting.
     shared_.mixing == nullptr ? meet() : shared_.mixing->WhileAway(meet);
     GG_RETURN_IF_ERROR(answer.status());
@@ -80,8 +63,8 @@ absl::Status ScriptCollectives::ServeMix() {
   return shared_.script.Answer(answer);
 }
 
-absl::Status ScriptCollectives::AwaitNext(bool last_bare_step) {
-  GG_RETURN_IF_ERROR(Await(last_bare_step));
+absl::Status ScriptCollectives::AwaitNext() {
+  GG_RETURN_IF_ERROR(Await());
   if (shared_.script.parked_in(ScriptRequest::kUpdate) ||
       shared_.script.parked_in(ScriptRequest::kBucket))
     return ProtocolViolation("it sent an update that is not due");
@@ -183,14 +166,6 @@ absl::Status ScriptCollectives::Feed(uint64_t step, bool same_step) {
     }
   }
   return absl::OkStatus();
-}
-
-void ScriptCollectives::AskForLockStep(const char* why) {
-  if (!MayStopWaiting(shared_.view.spec) ||
-      (shared_.history.asked_for_lock_step && !shared_.no_wait()))
-    return;
-  shared_.history.asked_for_lock_step = true;
-  shared_.Report(IncidentKind::kLockStep, why);
 }
 
 void ScriptCollectives::ReportWarnings() {

@@ -18,18 +18,15 @@ class ScriptCollectives {
   explicit ScriptCollectives(ScriptView& shared) : shared_(shared) {}
 
   // Until the script is parked in next, update or finish, or in a call that the next view is to
-  // repeat, as ScriptView::interrupted then says. In the last of the bare steps, which all
-  // workers take, a collective needs no lock step.
-  absl::Status Await(bool last_bare_step = false);
+  // repeat, as ScriptView::interrupted then says.
+  absl::Status Await();
   // Likewise, where no update is due.
-  absl::Status AwaitNext(bool last_bare_step = false);
+  absl::Status AwaitNext();
   // Before each step: rank 0 posts what its script has changed, and the others take it. They wait
   // for it if all are at the `same_step`.
   absl::Status Feed(uint64_t step, bool same_step);
   // After a meeting of all: the others get the state `what` of rank 0. Also the errors of meetings.
   absl::Status Broadcast(const char* what);
-  // Asks the coordinator, once, to keep the job in lock step.
-  void AskForLockStep(const char* why);
   void ReportWarnings();
   // Answers `done`, and serves the script until it has exited with status 0.
   absl::Status Release();

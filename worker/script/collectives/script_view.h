@@ -47,7 +47,6 @@ struct ScriptView {
   }
 
   bool alone() const { return view.size == 1; }
-  bool no_wait() const { return view.tuning.no_wait(); }
   bool in_lock_step() const { return !view.exchange.asynchronous; }
   bool equal_replicas() const { return view.exchange.identical_replicas; }
   absl::Duration step_timeout() const {

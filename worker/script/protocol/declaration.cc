@@ -145,24 +145,29 @@ absl::StatusOr<ScriptDeclaration> ParseDeclaration(const nlohmann::json& open) {
   declared.weight_floats = declared.scratch_offset + PaddedFloats(scratch);
   if (declared.weight_floats > kMaxScriptFloats) return TooManyFloats("weights");
   GG_ASSIGN_OR_RETURN(declared.epochs, CountIn(open, "epochs", 1));
+  GG_ASSIGN_OR_RETURN(const uint64_t batch_size, CountOr(open, "batch_size", 1));
+  GG_ASSIGN_OR_RETURN(const uint64_t global_batch, CountOr(open, "global_batch", 0));
+  GG_ASSIGN_OR_RETURN(const uint64_t least_batch, CountOr(open, "least_batch", 0));
+  GG_ASSIGN_OR_RETURN(const uint64_t width, CountOr(open, "width", 1));
+  if (batch_size == 0 || width == 0 || batch_size % width != 0)
+    return ProtocolViolation("\"batch_size\" is no positive multiple of \"width\"");
+  declared.batch_size = static_cast<int64_t>(batch_size);
+  declared.rule = {.global_batch = static_cast<int64_t>(global_batch),
+                   .least_batch = static_cast<int64_t>(least_batch),
+                   .processes = static_cast<int64_t>(width)};
   if (open.contains("steps")) {
     GG_ASSIGN_OR_RETURN(declared.steps, CountIn(open, "steps", 1));
     declared.samples = declared.last_samples =
         static_cast<int64_t>((declared.steps + declared.epochs - 1) / declared.epochs);
-    declared.gaps = FlagIn(open, "gaps");
     return declared;
   }
   GG_ASSIGN_OR_RETURN(const uint64_t samples, CountIn(open, "samples", 1));
-  GG_ASSIGN_OR_RETURN(const uint64_t batch_size, CountIn(open, "batch_size", 1));
   declared.samples = static_cast<int64_t>(samples);
-  declared.batch_size = static_cast<int64_t>(batch_size);
   GG_ASSIGN_OR_RETURN(const uint64_t last_samples, CountOr(open, "last_samples", samples));
-  GG_ASSIGN_OR_RETURN(const uint64_t global_batch, CountOr(open, "global_batch", 0));
   GG_ASSIGN_OR_RETURN(declared.dataset, CountOr(open, "dataset", 0));
   if (last_samples == 0 || last_samples > samples)
     return ProtocolViolation("\"last_samples\" is not from 1 to \"samples\"");
   declared.last_samples = static_cast<int64_t>(last_samples);
-  declared.global_batch = static_cast<int64_t>(global_batch);
   declared.rounds = FlagIn(open, "rounds");
   GG_ASSIGN_OR_RETURN(declared.start_read, CountOr(open, "start_read", 0));
   if (!open.contains("lengths")) return declared;

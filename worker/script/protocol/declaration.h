@@ -5,7 +5,6 @@
 #ifndef GOSSIPGRAD_WORKER_SCRIPT_PROTOCOL_DECLARATION_H_
 #define GOSSIPGRAD_WORKER_SCRIPT_PROTOCOL_DECLARATION_H_
 
-#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <set>
@@ -15,6 +14,7 @@
 #include <map>
 #include <nlohmann/json.hpp>
 #include "absl/status/statusor.h"
+#include "core/shares.h"
 #include "worker/arena/param_arena.h"
 
 namespace gg {
@@ -59,23 +59,16 @@ struct ScriptDeclaration {
   int64_t samples = 0;
   int64_t last_samples = 0;           // of the last epoch
   std::vector<int64_t> lengths = {};  // of each epoch, if they differ; `samples` is the longest
-  int64_t batch_size = 1;
-  int64_t global_batch = 0;  // samples of all workers in a step, if that is fixed
-  uint64_t dataset = 0;      // its length, where an epoch is only a slice of it
-  uint64_t start = 0;        // where a new run begins: a step with `steps`, else an epoch
-  uint64_t start_read = 0;   // the positions of that epoch before it
+  int64_t batch_size = 1;             // this worker's largest, of all its processes
+  ShareRule rule = {};      // With `steps`, these two count the batches that the script draws.
+  uint64_t dataset = 0;     // its length, where an epoch is only a slice of it
+  uint64_t start = 0;       // where a new run begins: a step with `steps`, else an epoch
+  uint64_t start_read = 0;  // the positions of that epoch before it
   bool rounds = false;
-  bool gaps = false;  // bare steps may be skipped or repeated
 
   int64_t SamplesOf(uint64_t epoch) const {
     if (epoch < lengths.size()) return lengths[epoch];
     return epoch + 1 == epochs ? last_samples : samples;
-  }
-
-  // Of one worker among `size`: whole batches, as near to its part of `global_batch` as they come.
-  int64_t StepSamples(int size) const {
-    const int64_t batch_of_all = batch_size * size;
-    return batch_size * std::max<int64_t>(1, (global_batch + batch_of_all / 2) / batch_of_all);
   }
 };
 

@@ -255,6 +255,12 @@ absl::Status ScriptSession::Await(const MayContinue& may_continue) {
           ProtocolViolation(absl::StrCat("it does not speak version ", kScriptProtocolVersion)));
     }
     if (opens) grouped_ = frame.keys["processes"] > 1;
+    if (request == ScriptRequest::kNext) {
+      const std::string resizes = TextIn(frame.keys, "resizes");
+      resizes_ = resizes == "never"           ? Resizes::kNever
+                 : resizes == "between_loops" ? Resizes::kBetweenLoops
+                                              : Resizes::kAtOnce;
+    }
     opened_ |= opens;
     parked_ = request;
     request_ = std::move(frame);
@@ -266,11 +272,6 @@ bool ScriptSession::HasSpoken(absl::Duration timeout) const {
   pollfd link = {process_->socket(), POLLIN, 0};
   const timespec time = absl::ToTimespec(timeout);
   return parked_.has_value() || ppoll(&link, 1, &time, nullptr) > 0;
-}
-
-bool ScriptSession::in_loop_body() const {
-  const auto in_step = request_.keys.find("in_step");
-  return in_step != request_.keys.end() && *in_step == true;
 }
 
 bool ScriptSession::in_repeated_call() const {

@@ -53,11 +53,8 @@ struct CallHistory {
 
 // What the steppers of successive views remember of one script.
 struct ScriptHistory {
-  uint64_t reached = 0;  // the position after its last step
-  bool left_lock_step = false;
-  bool asked_for_lock_step = false;
-  bool met_after_epoch = false;  // it asked for a collective after the last one that it has ended
-  bool in_round = false;         // it has had a step since the last end of a round
+  uint64_t reached = 0;   // the position after its last step
+  bool in_round = false;  // it has had a step since the last end of a round
   bool warned_of_short_rounds = false;
   CallHistory of_calls = {};
 };
@@ -88,8 +85,6 @@ class ScriptSession {
   absl::StatusOr<ScriptFrame> NextFrame() { return Receive(options_.job_continues); }
   bool parked_in(ScriptRequest request) const { return parked_ == request; }
   const ScriptFrame& request() const { return request_; }
-  // Of that request: it came from the body of the training loop, not from between two epochs.
-  bool in_loop_body() const;
   // Whether it is parked in a `gather` or `average` that the next view repeats if this one fails.
   bool in_repeated_call() const;
   // Tells the script that its call is interrupted, and waits until it is parked in it again.
@@ -124,6 +119,9 @@ class ScriptSession {
   std::optional<bool> gpu_has_room() const { return gpu_has_room_; }
   // As gossipgrad.v1.Progress.
   bool has_rare_rows() const { return has_rare_rows_; }
+  // When its loop can take another number of samples in a step, as it has last said.
+  enum class Resizes { kAtOnce, kBetweenLoops, kNever };
+  Resizes resizes() const { return resizes_; }
 
  private:
   absl::Status Fail(const absl::Status& why);
@@ -142,6 +140,7 @@ class ScriptSession {
   absl::Duration data_time_;
   std::optional<bool> gpu_has_room_;
   bool has_rare_rows_ = false;
+  Resizes resizes_ = Resizes::kAtOnce;
   std::optional<ScriptRequest> parked_;  // none while the script runs
   ScriptFrame request_;                  // the frame of that request
   absl::Time sent_at_;                   // of the last frame

@@ -3,77 +3,90 @@
 
 #include <algorithm>
 #include <numeric>
+#include <string>
+#include <utility>
+#include <vector>
 
 #include "core/little_endian.h"
 
 namespace gg {
+namespace {
+
+std::string BytesOf(const std::vector<SampleId>& positions) {
+  std::string bytes(positions.size() * sizeof(SampleId), '\0');
+  auto* at = reinterpret_cast<uint8_t*>(bytes.data());
+  for (const SampleId position : positions) PutLittleEndian(at, position, sizeof(SampleId));
+  return bytes;
+}
+
+}  // namespace
 
 ShardReader::ShardReader(ScriptView& shared)
     : shared_(shared),
       has_samples_(shared.declared.steps == 0),
-      batch_size_(static_cast<size_t>(shared.declared.StepSamples(shared.view.size))) {}
+      rank_(has_samples_ ? shared.view.rank : 0) {}
 
 EpochShare ShardReader::BeginEpoch(uint64_t epoch) {
   const ViewContext& view = shared_.view;
+  const ScriptDeclaration& declared = shared_.declared;
   if (!ledger_.has_value()) {
-    ledger_.emplace(shared_.context.state->standing, view.standing.value_or(Standing()).read,
-                    shared_.declared.samples, static_cast<int64_t>(batch_size_),
-                    has_samples_ ? view.size : 1,
-                    has_samples_ ? view.tuning.shares : std::vector<int64_t>());
-    ledger_->Shorten([this](uint64_t each) { return shared_.declared.SamplesOf(each); });
+    ledger_.emplace(
+        shared_.context.state->standing, view.standing.value_or(Standing()).read,
+        SampleLedger::Options{
+            .samples = declared.samples,
+            .length_of = [&declared](uint64_t each) { return declared.SamplesOf(each); },
+            .parts = has_samples_ ? StepParts{view.samples, declared.rule.global_batch > 0}
+                                  : StepParts{.samples = {1}}});
   }
   epoch_ = epoch;
-  taken_ = 0;
-  const Rank rank = has_samples_ ? view.rank : 0;
-  shard_ = ledger_->Shard(epoch, rank);
-  if (view.witness != nullptr && has_samples_) {
-    view.witness->OnDealt(epoch, ledger_->Known(epoch),
-                          absl::MakeConstSpan(shard_).first(ledger_->Distinct(epoch, rank)));
-  }
-  share_ = {ledger_->Steps(epoch), (shard_.size() + batch_size_ - 1) / batch_size_, has_samples_};
-  if (shared_.no_wait() && !has_samples_ && !TakesAllSteps(view.rank)) {
-    const auto own = static_cast<uint64_t>(view.tuning.shares[static_cast<size_t>(view.rank)]);
-    constexpr auto kFull = static_cast<uint64_t>(ExchangeTuning::kFullShare);
-    share_.own_steps = (share_.steps * own + kFull - 1) / kFull;
-  }
-  return share_;
+  taken_ = slot_ = dealt_size_ = 0;
+  const EpochDeal& deal = ledger_->DealOf(epoch);
+  if (view.witness != nullptr && has_samples_)
+    view.witness->OnDealt(epoch, ledger_->Known(epoch), deal.Distinct(rank_, 0, deal.steps()));
+  return {.steps = deal.steps(), .exact = has_samples_};
 }
 
 uint64_t ShardReader::end_of_epoch() const {
   return std::min(shared_.context.plan.BeginOf(epoch_ + 1), shared_.context.plan.total_steps);
 }
 
-uint64_t ShardReader::FirstPosition() const {
-  return (share_.exact ? end_of_epoch() : shared_.context.plan.BeginOf(epoch_ + 1)) - share_.steps;
+void ShardReader::BeginStep(uint64_t step) {
+  step_ = step;
+  part_ = ledger_->DealOf(epoch_).StepOf(rank_, taken_);
 }
 
-void ShardReader::BeginStep(uint64_t position) {
-  position_ = position;
-  next_ = std::min(shared_.context.plan.total_steps,
-                   FirstPosition() + (taken_ + 1) * share_.steps / share_.own_steps);
-  // Scripts and their schedulers count on the last number, so a slow worker does not skip it.
-  step_ = last_of_job() ? next_ - 1 : position;
+void ShardReader::Describe(ScriptFrame& step) {
+  const std::vector<int64_t>& samples = shared_.view.samples;
+  const std::vector<int64_t>& batches = shared_.view.batches;
+  const auto own = static_cast<size_t>(samples[static_cast<size_t>(shared_.view.rank)]);
+  const auto of_all = static_cast<size_t>(std::reduce(samples.begin(), samples.end()));
+  // A short last step needs no other size: it takes the positions that are left.
+  const size_t size = std::max(own, part_.own);
+  const bool deals = has_samples_ && std::exchange(dealt_size_, size) != size;
+  const bool is_even = std::ranges::min(samples) == std::ranges::max(samples) &&
+                       std::ranges::min(batches) == std::ranges::max(batches);
+  step.keys.update({{"batch_size", size},
+                    {"even", is_even},
+                    {"view_samples", of_all},
+                    {"step_samples", has_samples_ ? part_.of_all : of_all},
+                    {"left", part_.left},
+                    {"deal", deals}});
+  if (!deals) return;
+  const EpochDeal& deal = ledger_->DealOf(epoch_);
+  step.blob = BytesOf(deal.Positions(rank_, taken_, deal.steps()));
 }
 
 size_t ShardReader::EndStep(const ExchangeStats& stats) {
   NoteShared(stats);
-  const size_t first = std::min(taken_ * batch_size_, shard_.size());
-  const auto batch = absl::MakeConstSpan(shard_).subspan(first, batch_size_);
   if (shared_.view.witness != nullptr && has_samples_) {
-    std::vector<int64_t> slots(batch.size());
-    std::iota(slots.begin(), slots.end(), static_cast<int64_t>(first));
-    shared_.view.witness->OnRead(slots, batch);
+    std::vector<int64_t> slots(part_.own);
+    std::iota(slots.begin(), slots.end(), static_cast<int64_t>(slot_));
+    shared_.view.witness->OnRead(slots,
+                                 ledger_->DealOf(epoch_).Positions(rank_, taken_, taken_ + 1));
   }
-  ++taken_;
-  mark_ = ReadMark(epoch_, has_samples_ ? taken_ : next_ - FirstPosition());
-  return batch.size();
-}
-
-std::string ShardReader::ShardBytes() const {
-  std::string bytes(shard_.size() * sizeof(SampleId), '\0');
-  auto* at = reinterpret_cast<uint8_t*>(bytes.data());
-  for (const SampleId position : shard_) PutLittleEndian(at, position, sizeof(SampleId));
-  return bytes;
+  slot_ += part_.own;
+  mark_ = ReadMark(epoch_, ++taken_);
+  return part_.own;
 }
 
 void ShardReader::UpdateState() {
@@ -85,39 +98,17 @@ void ShardReader::UpdateState() {
     for (uint64_t& mark : marks) mark = std::min(mark, ReadMark(shared_.declared.epochs, 0));
     marks[static_cast<size_t>(shared_.view.rank)] = mark_;
   }
-  if (shared_.no_wait() && !has_samples_ && !shared_.alone()) marks = {MarkOfFullShares()};
   for (uint64_t& mark : marks) mark = std::max(mark, floor_);
   ledger_->Note(marks);
 }
 
-// Of bare steps. Measured shares are never equal, and only a slow worker is to skip numbers.
-bool ShardReader::TakesAllSteps(Rank rank) const {
-  return 5 * shared_.view.tuning.shares[static_cast<size_t>(rank)] >=
-         4 * ExchangeTuning::kFullShare;
-}
-
-// Bare steps are done when a worker that skips none has taken them. A straggler that has recovered
-// races through the positions, and would else make all others skip them too.
-uint64_t ShardReader::MarkOfFullShares() const {
-  std::vector<uint64_t> marks = shared_.gossip->Values(ProgressGossip::kShared);
-  marks[static_cast<size_t>(shared_.view.rank)] = mark_;
-  uint64_t furthest = 0;
-  for (size_t rank = 0; rank < marks.size(); ++rank) {
-    if (TakesAllSteps(static_cast<Rank>(rank))) furthest = std::max(furthest, marks[rank]);
-  }
-  return std::min(furthest, ReadMark(shared_.declared.epochs, 0));
-}
-
 // Tells the others which steps would outlive this worker. A message holds one fragment of at least
-// the steps before its own, and in lock step it has arrived when the next one leaves. Without lock
-// step only a completed exchange shows that, and every other one is a peer's, which chooses the
-// fragment.
+// the steps before its own, and it has arrived when the next one leaves.
 void ShardReader::NoteShared(const ExchangeStats& stats) {
-  const ExchangeSpec& spec = shared_.view.spec.exchange;
-  const uint64_t messages = shared_.no_wait() ? stats.exchanges_done : stats.messages_sent;
-  if (shared_.alone() || (messages == 0 && shared_.view.exchange.models_per_exchange > 0)) return;
+  if (shared_.alone()) return;
+  if (stats.messages_sent == 0 && shared_.view.exchange.models_per_exchange > 0) return;
   sent_marks_.push_back(mark_);
-  if (std::ssize(sent_marks_) <= spec.fragments * (shared_.no_wait() ? 2 : 1)) return;
+  if (std::ssize(sent_marks_) <= shared_.view.spec.exchange.fragments) return;
   shared_.gossip->Raise(ProgressGossip::kShared, sent_marks_.front());
   sent_marks_.pop_front();
 }

@@ -204,18 +204,6 @@ TEST_F(Store, OldOnesAreDeletedAndNothingElse) {
   EXPECT_TRUE(fs::exists(fs::path(folder_) / "notes"));
 }
 
-TEST_F(Store, OnesThatASlowerWorkerMayCompleteStayForAWhile) {
-  CheckpointManifest manifest = Manifest();
-  manifest.replica = 0;
-  manifest.workers = 2;
-  for (uint64_t number = 1; number <= 4; ++number)
-    ASSERT_TRUE(WriteReplica(folder_, {number, 1}, manifest, SnapshotOf(Copy())).ok());
-  DeleteOldCheckpoints(folder_, {5, 1}, 1, absl::Hours(1));
-  EXPECT_EQ(ListCheckpoints(folder_).size(), 4u);
-  DeleteOldCheckpoints(folder_, {5, 2}, 1, absl::Hours(1));  // nobody writes for that view any more
-  EXPECT_EQ(ListCheckpoints(folder_).size(), 1u);
-}
-
 TEST_F(Store, OnesWithoutAllReplicasDoNotPushOutAWholeOne) {
   const ReplicaCopy copy = Copy();
   const auto write = [&](uint64_t number, Rank replica, int workers) {
@@ -246,7 +234,7 @@ TEST_F(Store, OneWithTheReplicasOfAllItsWritersIsComplete) {
   one_of_many.writers = 1;
   for (const uint64_t number : {2, 3})
     ASSERT_TRUE(WriteReplica(folder_, {number, 1}, one_of_many, SnapshotOf(copy)).ok());
-  DeleteOldCheckpoints(folder_, {4, 1}, 1, absl::Hours(1));
+  DeleteOldCheckpoints(folder_, {4, 1}, 1);
   const std::vector<StoredCheckpoint> left = ListCheckpoints(folder_);
   ASSERT_EQ(left.size(), 1u);
   EXPECT_EQ(left[0].id.number, 3u);

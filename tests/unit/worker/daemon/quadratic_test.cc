@@ -128,6 +128,7 @@ class Quadratic final : public Workload {
   Stream& stream() override { return *stream_; }
   int64_t samples() const override { return kPoints; }
   int64_t batch_size() const override { return kPointsPerStep; }
+  ShareRule share_rule() const override { return {}; }
   WorkloadFacts facts() const override { return {}; }
   absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const override {
     return PlanTraining(spec_, kPoints, batches);

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-gg_test(worker_train_test SRCS all_gather_test.cc batch_shares_test.cc checkpoint_clock_test.cc epoch_barrier_test.cc epoch_test.cc explosion_test.cc model_handover_test.cc muster_test.cc norm_meter_test.cc progress_meter_test.cc sample_handover_test.cc standing_test.cc step_loop_test.cc step_phases_test.cc transfer_heartbeat_test.cc
+gg_test(worker_train_test SRCS all_gather_test.cc batch_shares_test.cc checkpoint_clock_test.cc common_stop_test.cc epoch_barrier_test.cc epoch_test.cc explosion_test.cc model_handover_test.cc muster_test.cc norm_meter_test.cc progress_meter_test.cc sample_handover_test.cc standing_test.cc step_loop_test.cc step_phases_test.cc transfer_heartbeat_test.cc
         DEPS core/metrics worker/engine worker/nn worker/optim tests/support/inproc kernels/reference kernels/registry LABELS unit)
 target_link_libraries(worker_train_test PRIVATE gg_test_network)
 gg_test(worker_train_trainer_test

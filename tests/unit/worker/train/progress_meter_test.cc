@@ -4,7 +4,6 @@
 #include <gtest/gtest.h>
 
 #include "tests/support/sim_clock.h"
-#include "worker/train/checkpoint_due.h"
 #include "worker/train/step_numbers.h"
 
 namespace gg {
@@ -70,17 +69,6 @@ TEST(ProgressMeter, APauseDuringAWaitIsTheWorkersOwnTime) {
     EXPECT_NEAR(meter.last().samples_per_second, 24 * 10.0 / (24 + 6), 0.3);
   };
   ASSERT_TRUE(clock.Run({run}).ok());
-}
-
-TEST(CheckpointsDue, CountsThoseThatAStepSkipsAndNoneForARepeatedPosition) {
-  CheckpointSpec spec;
-  spec.folder = "f";
-  spec.every_steps = 4;
-  const TrainingPlan plan{.steps_per_epoch = 10, .total_steps = 30};
-  EXPECT_EQ(CheckpointsDue(spec, plan, 3, 4), 1u);
-  EXPECT_EQ(CheckpointsDue(spec, plan, 4, 4), 0u);
-  EXPECT_EQ(CheckpointsDue(spec, plan, 4, 7), 0u);
-  EXPECT_EQ(CheckpointsDue(spec, plan, 3, 10), 3u);
 }
 
 TEST(StepNumbers, KnowsTheLastStepsHoweverManyHaveSkipped) {
