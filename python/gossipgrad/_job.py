@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager
-from typing import Any, SupportsFloat, TypeVar, cast
+from typing import Any, Literal, SupportsFloat, TypeVar, cast
 
 import torch
 from torch.nn.parallel import DistributedDataParallel
@@ -17,6 +17,7 @@ from ._base.errors import UsageError, require_count, require_flag
 from ._data.length import Length
 from ._data.loader import Loader
 from ._data.shard import Shard
+from ._protocol.messages import Plan, share_of
 from ._replica.model import Overrides
 from ._session.connection import connect
 from ._session.session import Session
@@ -37,6 +38,7 @@ class Job:
     def __init__(self, session: Session) -> None:
         self._session = session
         self._loader: Loader | None = None
+        self._micro_batches = 1  # of this process in the present step of steps()
 
     @property
     def rank(self) -> int:
@@ -71,13 +73,19 @@ class Job:
 
     @property
     def step(self) -> int:
-        """The job's position, from 0. In rounds it counts global batches and never goes back.
+        """The job's step, from 0, equal on all workers. In rounds it counts global batches and never goes back.
 
-        With a loader or `gaps`, numbers may repeat or be skipped: test job.every(n) instead of `job.step % n`.
+        After a loss, or where a loader has no global batch, a number may repeat or be skipped: test job.every(n)
+        instead of `job.step % n`.
         """
         clock = self._session.clock
         clock.consulted |= clock.in_rounds
         return clock.step
+
+    @property
+    def batches_in_step(self) -> int:
+        """The batches that this process trains in the present step. A faster machine has more. Divide the loss by it."""
+        return self._micro_batches if self._loader is None else self._loader.batches_in_step
 
     @property
     def local_step(self) -> int:
@@ -104,25 +112,30 @@ class Job:
         accumulate: int = 1,
         prefetched: int | None = None,
         cap_at_len: bool | None = None,
+        reduction: Literal["mean", "sum"] | None = None,
         **dataloader_kwargs: Any,
     ) -> Loader:
         """Takes the place of DataLoader and DistributedSampler.
 
         Args:
             dataset: One with a length, an `IterableDataset`, or `gossipgrad.Shards`.
-            batch_size: The samples of a batch in each process.
+            batch_size: The most samples of a batch in each process. A slow machine may get fewer. With `global_batch`,
+                each machine may have its own.
             epochs: The length of the job; 1 by default.
             steps: The length of the job in global batches, instead of `epochs`. Needs job.rounds().
             round_steps: The length of one of job.rounds(). By default that is an epoch, or a tenth of `steps`.
-            global_batch: The samples of all workers in a step, which takes as many batches as that needs.
+            global_batch: The samples of all workers in a step, whichever come, go or slow down. Each worker takes as
+                many batches as its speed earns it.
             shuffle: Each epoch has another order, that of `DistributedSampler` with rank 0's seed. A `sampler` or
                 `batch_sampler` takes its place.
-            drop_last: An epoch is cut to a multiple of `batch_size`, and short batches are filled up.
-            accumulate: The batches of a step, instead of `global_batch`.
+            drop_last: An epoch is cut to a multiple of `batch_size`, and all batches have that size.
+            accumulate: Above 1, it sets `global_batch` to so many batches for each process of the planned workers.
             prefetched: The batches that a wrapper of the loader holds beyond the one in training. By default, the first
                 reads tell.
             cap_at_len: Whether a loop ends at the `len(loader)` that was last asked for, so that samples left by a
                 fault move to the next loop. By default it does, unless a progress bar has asked.
+            reduction: `"mean"` if the gradient of a step is a mean over its samples, and `"sum"` if the loss of a batch
+                is a sum over them. By default, the losses tell.
             **dataloader_kwargs: Further arguments of `DataLoader`, such as `num_workers`, `collate_fn` or `sampler`.
 
         Returns:
@@ -137,6 +150,11 @@ class Job:
         length = Length(epochs, steps, round_steps, *sizes, prefetched, cap_at_len)
         if global_batch and dataloader_kwargs.get("batch_sampler") is not None:
             raise UsageError("the batches of a batch_sampler= have no fixed size: use accumulate=, not global_batch=")
+        if reduction not in (None, "mean", "sum"):
+            raise UsageError(f'reduction must be "mean" or "sum", not {reduction!r}')
+        if reduction:
+            self._session.weights.is_summed = reduction == "sum"
+            self._session.weights.divides = True if reduction == "mean" else None
         shard = Shard(self._session, dataset, batch_size, shuffle, drop_last, dataloader_kwargs)
         self._loader = Loader(self._session, dataset, length, shard)
         return self._loader
@@ -170,14 +188,18 @@ class Job:
             raise UsageError(f"call job.loader(dataset, ...) before job.{method}(), or use job.steps(n)")
         return self._loader
 
-    def steps(self, n: int, epochs: int = 10, *, start: int = 0, gaps: bool = False) -> Iterator[int]:
+    def steps(
+        self, n: int, epochs: int = 10, *, start: int = 0, micro_batches: int | None = None, gaps: bool = False
+    ) -> Iterator[int]:
         """Yields each step number from `start` to below `n` once, for a script that draws its own batches.
 
         Args:
             n: The length of the job.
             epochs: Only sets the intervals of reports and checkpoints.
             start: The first step, for a script that has loaded a checkpoint of its own.
-            gaps: Nobody waits for a straggler, which skips numbers, but not the last one.
+            micro_batches: The batches of all processes in a step, whichever workers come, go or slow down. Each process
+                draws job.batches_in_step of them. Without it, all machines keep the slowest one's pace.
+            gaps: After a loss, a worker skips the steps that the others have passed, instead of catching up.
 
         Raises:
             UsageError: A number is out of range, the model cannot be trained in a job, or the job has a loop already.
@@ -190,15 +212,24 @@ class Job:
         if self._loader is not None or session.clock.plan:
             raise UsageError(_ONE_LOOP)
         per_epoch = -(-n // epochs)
-        session.open({"steps": n, "epochs": -(-n // per_epoch)}, n, 0, min(start, n), gaps)  # no epoch is empty
+        plan: Plan = {"steps": n, "epochs": -(-n // per_epoch)}  # no epoch is empty
+        if micro_batches is not None:
+            require_count("micro_batches", micro_batches)
+            width = session.worker.width
+            plan.update({"global_batch": micro_batches, "batch_size": width, "width": width})
+        session.open(plan, n, 0, min(start, n))
         session.clock.consulted = True
         due = n  # the number after the last one yielded
         while not session.done:
             if (keys := session.next().keys)["op"] == "step":
-                gaps |= keys.get("no_wait", False)
+                own = keys["batch_size"]
+                self._micro_batches = -(-own // session.worker.group.size) if micro_batches else 1
                 try:
                     if due < session.clock.step and not gaps:
                         yield from session.catch_up(due)
+                    if micro_batches:
+                        session.weights.is_summed, session.weights.divides = False, True
+                        session.weights.begin_step([1], None, share_of(keys, own, keys.get("view_samples")))
                     session.begin_batch(first=True, last=True)
                     due = session.clock.step + 1
                     yield session.clock.step
@@ -311,8 +342,6 @@ class Job:
 
     def averaged(self) -> AbstractContextManager[None]:
         """Inside the block the model is the mean of all workers' models. All must enter it at the same step.
-
-        A call inside a step, rather than between epochs, keeps the job in lock step: it then waits for stragglers.
 
         Returns:
             A context manager, which undoes all changes to the model on exit.

@@ -45,7 +45,7 @@ class Worker:
     """Without a `group`, the other `size - 1` members are only pretended.
 
     `on` maps a step's number, ("epoch", number), "update", "average" or "done" to a function of the worker, which
-    runs before that answer.
+    runs before that answer. Set `parts` to give the ranks unequal samples in a step.
     """
 
     def __init__(
@@ -56,7 +56,7 @@ class Worker:
         self.epoch, self.step = start
         self.version, self.matched, self.hello = version, matched, hello
         self.requests, self.unread = [], []
-        self.deal = False
+        self.deal, self.parts = False, None
         self.update_answer = "ok"
         self.failure = None
         self.socket, self.script_socket = socket.socketpair()
@@ -177,12 +177,13 @@ class Worker:
         while (plan := self._receive()[0])["op"] == "gather":
             self._send("alone", reason="the others are pretended")
         self.plan = plan
-        length = {"samples", "batch_size"} if "samples" in plan else {"steps"}
+        length = {"samples", "batch_size", "global_batch", "least_batch", "width"} if "samples" in plan else {"steps"}
+        length |= {"batch_size", "global_batch", "width"} if "global_batch" in plan else set()
         tensors = {"weights", "buffers", "unmixed_buffers", "mirrored", "scratch", "layout", "codec", "has_16_bits"}
         tensors |= {"momentum", "momentum_obstacle", "first_moments", "second_moments"}
         assert (
             plan.keys() - {"start", "start_read", "warnings", "device", "traits", "set_up_results"}
-            == {"op", "version", "epochs", "gaps", "processes", "cuts", *tensors} | length
+            == {"op", "version", "epochs", "processes", "cuts", *tensors} | length
         )
         assert len(plan["cuts"]) == len(plan["weights"])
         traits = plan.get("traits", {})
@@ -210,7 +211,7 @@ class Worker:
             self.per_epoch, self.total = -(-plan["steps"] // plan["epochs"]), plan["steps"]
             assert self.per_epoch * (plan["epochs"] - 1) < self.total
         else:
-            self.per_epoch = -(-plan["samples"] // (plan["batch_size"] * self.size))
+            self.per_epoch = -(-plan["samples"] // sum(self._parts()))
             self.total = self.per_epoch * plan["epochs"]
         offsets = {"weights": weights, "buffers": buffers, "gradients": gradients, "scratch": scratch}
         offsets["second_moments"] = second_moments
@@ -218,6 +219,18 @@ class Worker:
             "opened", b"", descriptor, bytes=end, steps_per_epoch=self.per_epoch, total_steps=self.total, **offsets
         )
         os.close(descriptor)
+
+    def _parts(self):
+        total = self.plan.get("global_batch") or self.plan.get("batch_size", 1) * self.size
+        return self.parts or [max(1, len(range(rank, total, self.size))) for rank in range(self.size)]
+
+    def _shard(self):
+        """Ranks take turns until each has its part of a step. A short step repeats positions, and is shared evenly."""
+        parts, whole = self._parts(), len(self.unread) - len(self.unread) % sum(self._parts())
+        turns = [rank for turn in range(max(parts)) for rank in range(self.size) if turn < parts[rank]]
+        mine = [position for index, position in enumerate(self.unread[:whole]) if turns[index % len(turns)] == self.rank]
+        count = -(-(len(self.unread) - whole) // self.size) * self.size
+        return mine + (self.unread[whole:] + self.unread * self.size)[self.rank : count : self.size]
 
     def _mix(self, values):
         if self.group:
@@ -229,7 +242,7 @@ class Worker:
         while True:
             keys, _ = self._receive()
             if keys["op"] in ("next", "finish"):
-                assert keys.keys() - {"warnings"} == {"op", "logged", "learning_rate", "data_seconds", "due"}
+                assert keys.keys() - {"warnings", "resizes"} == {"op", "logged", "learning_rate", "data_seconds", "due"}
                 return keys["op"] == "next"
             if keys["op"] == "update":
                 assert may_update
@@ -239,7 +252,7 @@ class Worker:
                 self._event("update")
                 self._send(self.update_answer)
             else:
-                assert keys.keys() - {"warnings"} == {"op", "in_step", "repeats"} and keys["op"] == "average"
+                assert keys.keys() - {"warnings"} == {"op", "repeats"} and keys["op"] == "average"
                 self._mix(self.weights)
                 self._event("average")
                 self._send("ok") if self.group else self._send("alone", reason="nobody else came")
@@ -265,20 +278,21 @@ class Worker:
         if self.sync == "none":
             self._mix(self.weights)
         keys, blob = {"steps_per_epoch": self.per_epoch, "total_steps": self.total}, b""
-        keys.update(batch_size=self.plan.get("batch_size", 1), unmixed_workers=self.matched)
+        parts, left = self._parts(), -(-len(self.unread) // self.size) * self.size
+        keys.update(batch_size=parts[self.rank], view_samples=sum(parts), unmixed_workers=self.matched)
+        keys.update(step_samples=min(sum(parts), left or sum(parts)), left=left)
         if self.unread and self.deal:
-            count = -(-len(self.unread) // self.size) * self.size
-            mine = (self.unread * self.size)[self.rank : count : self.size]
+            mine = self._shard()
             keys["deal"], blob = True, struct.pack(f"<{len(mine)}I", *mine)
-        del self.unread[: self.plan.get("batch_size", 0) * self.size]
+        del self.unread[: sum(parts)]
         self.deal = False
         self._send(
             "step", blob, step=self.step, epoch=self.epoch, rank=self.rank, size=self.size, view=self.view, **keys
         )
 
 
-class NoWaitWorker(Worker):
-    """Gives the steps at `positions`, each with one sample; the first `locked` of them in lock step."""
+class JumpingWorker(Worker):
+    """Gives the steps at `positions`, each with one sample, as losses may. A new view follows the first `locked`."""
 
     def __init__(self, positions, locked=3, **options):
         self.positions, self.locked = positions, locked
@@ -292,8 +306,9 @@ class NoWaitWorker(Worker):
                 self._send("epoch_end", epoch=self.epoch, rank=self.rank, size=self.size)
                 self._wants_more(False)
             self.epoch = epoch
+            self.view += index == self.locked
             self._event(index)
-            keys = {"steps_per_epoch": self.per_epoch, "total_steps": self.total, "no_wait": index >= self.locked}
+            keys = {"steps_per_epoch": self.per_epoch, "total_steps": self.total}
             members = {"rank": self.rank, "size": self.size, "view": self.view, "batch_size": 1}
             self._send("step", struct.pack("<I", 0), step=step, epoch=epoch, deal=True, **keys, **members)
             self._wants_more(True)

@@ -34,23 +34,25 @@ class Length:
             raise UsageError("job.loader() takes epochs= or steps=, not both")
         if self.global_batch and self.accumulate > 1:
             raise UsageError("job.loader() takes global_batch= or accumulate=, not both: the first sets the second")
-        if self.global_batch and self.global_batch % self.batch_size:
-            raise UsageError(f"global_batch={self.global_batch} must be a multiple of batch_size={self.batch_size}")
 
     @property
     def sliced(self) -> bool:
         """Rounds are slices of the sample order instead of epochs."""
         return bool(self.steps or self.round_steps)
 
+    def fixed_batch(self, planned_workers: int) -> int:
+        """Returns the samples of all workers in a step if the loop accumulates, and else 0."""
+        if self.accumulate > 1:
+            return planned_workers * self.width * self.batch_size * self.accumulate
+        return self.global_batch or 0
+
     def step_samples(self, workers: int) -> int:
-        return self.global_batch or workers * self.width * self.batch_size * self.accumulate
+        return self.fixed_batch(workers) or workers * self.width * self.batch_size
 
     def plan(self, samples: int, workers: int) -> tuple[Plan, int, int]:
-        """Returns the keys for `open`, and the planned steps of the job and of an epoch or round."""
-        batch, own = self.step_samples(workers), self.width * self.batch_size * self.accumulate
-        plan: Plan = {"samples": samples, "batch_size": own, "epochs": self.epochs or 1}
-        if self.global_batch:
-            plan["global_batch"] = self.global_batch
+        """Returns the keys for `open` that say how long the job is, and the planned steps of it and of each loop."""
+        batch = self.step_samples(workers)
+        plan: Plan = {"samples": samples, "epochs": self.epochs or 1}
         if not self.sliced:
             return plan, -(-samples // batch) * plan["epochs"], -(-samples // batch)
         total = self.steps * batch if self.steps else samples * plan["epochs"]

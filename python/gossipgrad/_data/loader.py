@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import math
 import sys
 from collections import deque
 from collections.abc import Iterator
@@ -23,7 +22,6 @@ _LEFT = (
     f"its share of the epoch: to stop early, leave both loops and call job.finish(). {_PLAIN}"
 )
 _END = object()
-_SLACK = 1.25  # of a length without lock step, for the next change of the shares
 
 
 def behind_in_epochs(owner: str, joins: bool) -> RuntimeError:
@@ -41,7 +39,7 @@ class _Loop:
 
     def __init__(self, length: int) -> None:
         self.length = length  # len(loader) at its start
-        self.taken = self.steps = 0
+        self.taken = 0
         self.in_step = 0  # of the present step, that have not begun
         # What a prefetcher has taken before it begins. False marks a spare batch, which belongs to no step.
         self.held: deque[bool] = deque()
@@ -57,12 +55,7 @@ def _option(name: str) -> Any:
 
 
 class Loader:
-    """Made by job.loader(). Each loop over it is the job's next epoch or round.
-
-    Attributes:
-        is_last_of_step: the present batch is the last of its step, so call optimizer.step() after it.
-        batches_in_step: the batches of the present step: as `accumulate` or `global_batch` say, or fewer at the end.
-    """
+    """Made by job.loader(). Each loop over it is the job's next epoch or round."""
 
     collate_fn, num_workers, pin_memory = _option("collate_fn"), _option("num_workers"), _option("pin_memory")
 
@@ -71,8 +64,9 @@ class Loader:
             raise UsageError(f"this {type(dataset).__name__} has no length: use job.loader(steps=) and job.rounds()")
         self.dataset, self.batch_size, self.drop_last = dataset, length.batch_size, shard.fill
         self.sampler, self.batch_sampler = shard.samplers
-        self.is_last_of_step = True
-        self.batches_in_step = self._per_step = shard.batches_of(length.width * length.batch_size * length.accumulate)
+        self._is_last, self._is_followed = True, False  # The script has asked whether a batch is the last.
+        self._batches_in_step = shard.batches_of(length.width * length.batch_size * length.accumulate)
+        self._global_batch = length.fixed_batch(session.worker.replicas)
         self._session, self._worker, self._length, self._shard = session, session.worker, length, shard
         self._pending: Frame | None = None  # a step that has begun, but of which the script has no batch yet
         self._in_epochs = False  # job.epochs() has begun
@@ -85,15 +79,35 @@ class Loader:
         self._lookahead: Lookahead | None = None
         session.end_loop = self._end_held_loop
 
+    @property
+    def is_last_of_step(self) -> bool:
+        """Whether the present batch is the last of its step, so that optimizer.step() is due after it."""
+        self._is_followed = True
+        return self._is_last
+
+    @property
+    def batches_in_step(self) -> int:
+        """The batches of the present step on this worker. A faster machine has more. Divide the loss by it."""
+        self._session.weights.may_divide = True
+        return self._batches_in_step
+
     def _workers(self) -> int:
-        """Slices must not depend on when a worker has joined."""
-        return self._worker.replicas if self._length.sliced else self._worker.size
+        """Slices and a global batch must not depend on when a worker has joined."""
+        return self._worker.replicas if self._length.sliced or self._global_batch else self._worker.size
+
+    @property
+    def _per_step(self) -> int:
+        """The batches of a whole step with this worker's present share, or with an even one before the first."""
+        if self._shard.view_samples:
+            return self._shard.step_batches
+        workers = self._workers()
+        return self._shard.batches_of(-(-self._length.step_samples(workers) // workers))
 
     def __len__(self) -> int:
-        """The batches of an epoch with the present workers, or more if this worker has taken over those of others.
+        """This worker's batches in an epoch with its present share, or more if it has taken over those of others.
 
-        In job.epochs(), the present or next loop is no longer than this. A round, and the last loop of a script that
-        counts its epochs itself, cannot leave samples to another loop: a fault makes them and this number grow.
+        A loop for which the script has asked this is no longer: new shares wait for its end. A round, and the last loop
+        of a script that counts its epochs itself, cannot leave samples to another loop: a fault makes them grow.
         """
         if self._shard.samples == ENDLESS:
             raise TypeError("a stream without a length gives a loader without one")
@@ -104,7 +118,15 @@ class Loader:
         if caps is not None or not is_progress_bar(sys._getframe(1)):
             self._promised = None if caps is False else length
             self._told.add(length)
+            if self._loop:
+                self._hold_shares()
         return length
+
+    def _hold_shares(self) -> None:
+        """Call inside a loop. A script that counts its epochs itself asks before the loop's shares are known."""
+        if self._promised is not None:
+            self._session.keeps_length = True
+            self._session.keeps_share |= self._own_epochs is not None
 
     def _length_of(self, loop: _Loop) -> int:
         if self._has_next_loop():
@@ -113,13 +135,12 @@ class Loader:
 
     def _next_length(self) -> int:
         session, shard = self._session, self._shard
-        steps = -(-shard.samples // self._length.step_samples(self._workers()))
+        steps = -(-shard.samples // (shard.view_samples or self._length.step_samples(self._workers())))
         if not self._in_epochs or session.done or session.clock.in_rounds:
             return max(steps * self._per_step, 0 if session.done else shard.batches_left)
-        behind, slack = session.state.epoch - shard.epoch, 1 if shard.pace == 1 else _SLACK
-        own = math.ceil((shard.steps_left + behind * math.ceil(steps * shard.pace)) * slack)
+        behind = session.state.epoch - shard.epoch
         spare = behind * self._lookahead.depth if self._lookahead and shard.left else 0
-        return max(steps * self._per_step, own * self._per_step + spare)
+        return max(steps, shard.steps_left + behind * steps) * self._per_step + spare
 
     def __iter__(self) -> Iterator[Any]:
         loop = self._begin_loop()
@@ -166,6 +187,7 @@ class Loader:
         plan, steps, per_epoch = self._length.plan(0 if samples == ENDLESS else samples, self._workers())
         self._shard.offset_of = lambda epoch: epoch * plan["samples"]
         session.updates.accumulates = bool(self._length.global_batch) or self._per_step > self._length.accumulate
+        plan.update(self._shard.share_plan(self._global_batch))
         start = min(start, plan["epochs"])
         session.open({**plan, **kind}, steps, per_epoch, start, dataset=self.dataset, stream=self._shard.look())
         state = session.state
@@ -176,6 +198,8 @@ class Loader:
                 self._end_left_loop(self._loop)
             elif (answer := self._next()).keys["op"] == "step":
                 self._may_loop = True
+                if self._own_epochs is None:
+                    self._promised = None  # That was asked after the last loop, and for its shares.
                 if state.epoch >= plan["epochs"]:  # the script's schedule has ended, perhaps at 0
                     state.schedulers.reopen_epoch()
                 state.epoch = min(max(state.epoch, answer.keys["epoch"]), plan["epochs"] - 1)
@@ -186,6 +210,8 @@ class Loader:
         """A `step` stays pending until it is begun."""
         if self._pending:
             return self._pending
+        if self._global_batch and self._session.phase is Phase.IN_STEP and not self._is_followed:
+            self._session.keeps_share = True  # It counts the batches of a step itself.
         answer = self._session.next()
         if answer.keys["op"] == "step":
             self._pending, loop = answer, self._loop
@@ -205,6 +231,7 @@ class Loader:
         elif not self._may_loop:
             raise UsageError(f"the loader can be read only once in each of job.epochs(). {_PLAIN}")
         self._may_loop, self._loop = False, _Loop(self._promised or self._next_length())
+        self._hold_shares()
         return self._loop
 
     def _begin_own_epoch(self, epochs: Iterator[int]) -> None:
@@ -229,7 +256,7 @@ class Loader:
             else:
                 while loop.held:  # it was no prefetcher after all
                     self._begin_held(loop)
-                if not self._continues(loop) or (not loop.in_step and self._exceeds(loop.steps * self._per_step + 1)):
+                if not self._continues(loop) or (not loop.in_step and self._exceeds(loop.taken + self._next_batches())):
                     self._end_loop()
                     return
                 self._begin_batch(loop)
@@ -239,6 +266,9 @@ class Loader:
                 return
             loop.taken += 1
             yield batch
+
+    def _next_batches(self) -> int:
+        return min(self._shard.step_batches, self._shard.batches_left)
 
     def _fetch_ahead(self, loop: _Loop) -> Any:
         shard = self._shard
@@ -279,27 +309,25 @@ class Loader:
         if loop.held.popleft() and continues:
             self._begin_batch(loop)
         else:
-            self.is_last_of_step = True  # so that the script clears its gradients
+            self._is_last = True  # so that the script clears its gradients
             self._session.begin_spare(continues)
 
     def _begin_batch(self, loop: _Loop) -> None:
         first = not loop.in_step
         if first:
-            self.batches_in_step = loop.in_step = self._begin_step(self._next().keys)
-            loop.steps += 1
+            self._batches_in_step = loop.in_step = self._begin_step(self._next().keys)
         loop.in_step -= 1
-        self.is_last_of_step = not loop.in_step
-        self._session.begin_batch(first, self.is_last_of_step)
+        self._is_last = not loop.in_step
+        self._session.begin_batch(first, self._is_last)
 
     def _begin_step(self, keys: Message) -> int:
         shard, clock, self._pending = self._shard, self._session.clock, None
         if not shard.left or keys["epoch"] != shard.epoch:
             raise JobError(f"gg-worker began step {clock.step} without samples for it")
         if not clock.in_rounds:
-            epochs = shard.epoch + max(0.0, 1 - shard.left * self._worker.size / shard.samples)
-            # Without lock step, shares differ in length.
-            progress = keys["step"] / keys["total_steps"] if keys.get("no_wait") else epochs / clock.plan["epochs"]
-            clock.progress = max(clock.progress, progress)
+            left = keys.get("left", shard.left * self._worker.size)
+            epochs = shard.epoch + max(0.0, 1 - left / shard.samples)
+            clock.progress = max(clock.progress, epochs / clock.plan["epochs"])
         return shard.begin_step()
 
     def _after_update(self) -> None:
@@ -313,7 +341,7 @@ class Loader:
         is_complete = self._loop is None or self._loop.taken in self._told
         if is_complete and self._shard.left and self._loops_begun == self._epochs and not self._session.done:
             self._worker.warn(
-                "the last loop has ended at len(loader), and samples of a lost or slow worker stay unread. Loop over "
+                "the last loop has ended at len(loader), and samples of a lost worker stay unread. Loop over "
                 "job.epochs() instead of range(): it adds a loop for them"
             )
 
@@ -329,7 +357,7 @@ class Loader:
             self._begin_held(loop)
         if not loop.is_over and self._has_step() and self._session.clock.in_rounds:
             self._worker.warn(
-                "a round grew by the samples of a lost or slow worker after its loop had ended, so the code behind "
+                "a round grew by the samples of a lost worker after its loop had ended, so the code behind "
                 "that loop has this worker's replica instead of the mean. Loop over the loader itself, to its end"
             )
         self._end_loop()

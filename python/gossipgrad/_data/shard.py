@@ -10,16 +10,19 @@ from collections.abc import Callable, Iterator
 from itertools import groupby
 from typing import Any
 
+import torch
 from torch.utils.data import DataLoader, IterableDataset
 
+from .._base import made
 from .._base.errors import UsageError
-from .._protocol.messages import Frame
+from .._protocol.messages import Frame, Message, Plan, share_of
 from .._session.data_traits import FirstSamples
 from .._session.session import Session
 from .order import Sampled, Shuffled, order_of
 from .streams import ENDLESS, Stream
 
 OF_PROCESSES = ("num_workers", "worker_init_fn", "multiprocessing_context", "timeout", "prefetch_factor")
+_LEAST_NORMALIZED_BATCH = 4  # The statistics of fewer samples spoil batch norm.
 
 
 def _whole(stream: Any) -> Any:
@@ -30,15 +33,20 @@ def _whole(stream: Any) -> Any:
     return stream
 
 
+def _is_compiled(module: torch.nn.Module) -> bool:
+    """Returns whether another batch size would compile it again."""
+    return "_orig_mod" in module._modules or module._compiled_call_impl is not None
+
+
 class Shard:
     """The orders of all epochs of the data form one sequence, of which the job's epoch or round is a slice.
 
     Attributes:
     samples: the positions of an epoch of the data.
     offset_of: where an epoch or round of the job begins in that sequence.
-    interleaved: so many batches take turns in it, so that each of as many processes reads neighbouring samples.
+    interleaved: so many batches of that size take turns in it, so that each process reads neighbouring samples.
     whole_steps: a short step has as many batches as any other.
-    pace: own steps for each of the job's.
+    view_samples: of all present workers in a whole step; 0 before the first.
     """
 
     def __init__(
@@ -73,9 +81,12 @@ class Shard:
         self._positions = array.array("I")
         self._step = batch_size  # positions
         self._read = self._first = 0  # positions of the steps that have begun; of those before the present one
-        self.epoch, self.pace, self.whole_steps = -1, 1.0, False
+        self.epoch, self.view_samples, self.whole_steps = -1, 0, False
+        self._keys_of_step: Message = {}
+        self._global_batch = 0
+        self._has_fixed_shape = fill or batch_sampler is not None
         self.offset_of: Callable[[int], int] = lambda epoch: epoch * self.samples
-        self.interleaved = 1
+        self.interleaved = 1, batch_size
 
     @property
     def left(self) -> int:
@@ -94,6 +105,20 @@ class Shard:
         steps, rest = divmod(self.left, self._step)
         return steps * self.step_batches + self.batches_of(rest)
 
+    def share_plan(self, global_batch: int) -> Plan:
+        """Returns the keys for `open` that say how a step may be divided. `global_batch` is 0 without accumulation."""
+        layers, width = list(self._session.script.module.modules()), self._session.worker.width
+        self._global_batch = global_batch
+        self._has_fixed_shape |= any(map(_is_compiled, [*layers, *made.alive(torch.nn.Module)]))
+        normalizes = any(isinstance(layer, torch.nn.modules.batchnorm._BatchNorm) for layer in layers)
+        least = 0 if self._has_fixed_shape else width * (_LEAST_NORMALIZED_BATCH if normalizes else 1)
+        return {
+            "batch_size": width * self._batch_size,
+            "global_batch": global_batch,
+            "least_batch": least,
+            "width": width,
+        }
+
     def look(self) -> FirstSamples | None:
         """Returns what the processes must compare before they share out a stream; None for other data."""
         worker = self._session.worker
@@ -101,7 +126,9 @@ class Shard:
 
     def deal(self, step: Frame, is_prefetched: bool) -> bool:
         """Returns whether that `step` brings other positions."""
-        if not (keys := step.keys).get("deal"):
+        self._keys_of_step = keys = step.keys
+        self.view_samples = keys.get("view_samples") or keys["batch_size"] * keys["size"]
+        if not keys.get("deal"):
             return False
         dealt = (keys["epoch"], array.array("I", step.blob), keys["batch_size"])
         if is_prefetched and self.left and not self._session.clock.disturbed:
@@ -109,14 +136,32 @@ class Shard:
         if dealt == (self.epoch, self._positions[self._read :], self._step):
             return False
         (self.epoch, self._positions, self._step), self._read, self._first, self._batches = dealt, 0, 0, None
-        ahead = (self.epoch + 1) * keys["steps_per_epoch"] - keys["step"]
-        self.pace = self.steps_left / max(1, ahead) if keys.get("no_wait") else 1.0
         return True
 
     def begin_step(self) -> int:
         """Returns its number of batches."""
         self._first, self._read = self._read, self._read + self._step
-        return len(self._split(self._positions[self._first : self._read]))
+        step, keys = self._positions[self._first : self._read], self._keys_of_step
+        sizes = [self._batch_size if self.fill else len(batch) for batch in self._split(step)]
+        planned = None if self._is_planned else (self._planned_samples(len(step)), self._batch_size)
+        self._session.weights.begin_step(sizes, planned, share_of(keys, len(step), keys.get("step_samples")))
+        return len(sizes)
+
+    @property
+    def _is_planned(self) -> bool:
+        """Whether this worker's steps have the batches that a process has under DDP."""
+        worker = self._session.worker
+        batch = worker.width * self._batch_size
+        is_whole = self._step * worker.replicas == self._global_batch and self._step % batch == 0
+        return self._group.size == worker.width and (is_whole if self._global_batch else self._step == batch)
+
+    def _planned_samples(self, own: int) -> float:
+        """Returns what a process would have under DDP in the present step, which gives this worker `own` positions."""
+        worker = self._session.worker
+        if not self._global_batch:
+            return self._batch_size * own / self._step
+        of_all = self._keys_of_step.get("step_samples") or own * self._keys_of_step["size"]
+        return min(of_all, self._global_batch) / (worker.replicas * worker.width)
 
     def fetch(self, otherwise: object) -> Any:
         began = time.perf_counter()
@@ -142,6 +187,8 @@ class Shard:
         """As the DataLoader's batch sampler."""
         offset, positions, step = self.offset_of(self.epoch), self._positions[self._first :], self._step
         steps = (positions[start : start + step] for start in range(0, len(positions), step))
+        if isinstance(self._order, Stream):  # It cannot go back for the positions that a slow worker has given up.
+            steps = (array.array("I", sorted(each)) for each in steps)
         return (self._keys(offset, batch) for each in steps for batch in self._split(each))
 
     def batches_of(self, positions: int) -> int:
@@ -152,7 +199,8 @@ class Shard:
         size, count = self._group.size, self.batches_of(self._step if self.whole_steps else len(step))
         each = max(count, -(-len(step) // size))
         own = (step + step[-1:] * (each * size - len(step)))[self._group.rank :: size]
-        if size == self._session.worker.width and not self.whole_steps:
+        keeps_shape = self._has_fixed_shape and size == self._session.worker.width
+        if (self._is_planned or keeps_shape) and not self.whole_steps:
             return [own[start : start + self._batch_size] for start in range(0, each, self._batch_size)]
         return [own[index * each // count : (index + 1) * each // count] for index in range(count)]
 
@@ -160,8 +208,9 @@ class Shard:
         places = [divmod(offset + at, self.samples) for at in batch]
         while self.fill and len(places) < self._batch_size:
             places.append((places[-1][0], places[-1][1] + 1))
-        if (count := self.interleaved) > 1:
-            size, block = self._batch_size, count * self._batch_size
+        count, size = self.interleaved
+        if count > 1:
+            block = count * size
             places = [(epoch, at - at % block + at % count * size + at % block // count) for epoch, at in places]
         order, seed = self._order, self._session.state.order_seed
         runs = groupby(places, key=lambda place: place[0])

@@ -78,6 +78,11 @@ class Gradients:
         for name, weight in self._weights.items():
             self._hooks.append(weight.register_post_accumulate_grad_hook(_OwnHook(self._on_gradient, name)))
 
+    @property
+    def is_exchanged(self) -> bool:
+        """Whether the present step's gradients have left."""
+        return self._exchanged
+
     def close(self) -> None:
         """Lets go of the model and the pinned memory. Python's collector cannot free a cycle through the hooks."""
         for hook in self._hooks:

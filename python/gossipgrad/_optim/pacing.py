@@ -77,7 +77,7 @@ class Paced:
     def end_step(self, disturbed: bool, ends_epoch: bool) -> None:
         self._advance = self._gained()
         self.advanced = any(gain > 0 for gain in self._advance.values())
-        self.advanced &= self.counts or not ends_epoch  # a straggler's only step of an epoch is its last too
+        self.advanced &= self.counts or not ends_epoch  # the only step of an epoch is its last too
         self._advancing_steps += self.advanced
         self._steps += self.counts
         self._idle += 1

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Keeps learning-rate schedulers valid when workers come and go, or take different numbers of steps."""
+"""Keeps learning-rate schedulers valid when workers come and go, or a slow one makes the steps smaller."""
 
 from __future__ import annotations
 
@@ -158,7 +158,7 @@ class Schedulers:
                 self._led[type(own.schedule).__name__] += 1
 
     def catch_up(self, position: int) -> None:
-        """Before a framework saves them: a straggler's last step has stood for several."""
+        """Before a framework saves them: after a loss, the last step may have stood for several."""
         if position > self.taken and self._steps_seen >= 2:
             self._move(position - self.taken)
             self.taken = position

@@ -42,12 +42,13 @@ def _steps(plan: Request) -> Iterator[Frame]:
         each = -(-plan["steps"] // epochs)
         lengths = [min(each, plan["steps"] - begin) for begin in range(0, plan["steps"], each)]
         first, read = divmod(plan.get("start", 0), each)
+    own, batch_size = batch_size, batch_size if samples else 1  # Without samples, a step stands for one.
     counts = [-(-length // batch_size) for length in lengths]
     per_epoch, begin = -(-samples // batch_size) or counts[0], sum(counts[:first])
-    same: Message = {"steps_per_epoch": per_epoch, "total_steps": sum(counts), "batch_size": batch_size, **_MEMBERS}
+    same: Message = {"steps_per_epoch": per_epoch, "total_steps": sum(counts), "batch_size": own, **_MEMBERS}
     for epoch, count in enumerate(counts[first:], first):
         for at in range(read // batch_size, count):
-            frame = Frame({"op": "step", "step": begin + at, "epoch": epoch, "within": [at, at + 1, count], **same})
+            frame = Frame({"op": "step", "step": begin + at, "epoch": epoch, "within": [at, count], **same})
             if samples and at == read // batch_size:
                 frame.keys["deal"] = True
                 frame.blob = bytearray(struct.pack(f"<{lengths[epoch] - read}I", *range(read, lengths[epoch])))

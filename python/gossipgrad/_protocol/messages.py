@@ -24,6 +24,8 @@ class Plan(TypedDict, total=False):
     dataset: int
     batch_size: int
     global_batch: int
+    least_batch: int
+    width: int
     rounds: bool
     lengths: list[int]
     # With `lengths`, and only for the script that resumes a checkpoint.
@@ -55,7 +57,6 @@ class Request(Plan, total=False):
     start: int  # these two also in the reply to `locate`
     start_read: int
     processes: int
-    gaps: bool
     set_up_results: str
     # open, describe
     device: str
@@ -68,6 +69,7 @@ class Request(Plan, total=False):
     has_room: bool
     has_rare_rows: bool
     leaving: bool
+    resizes: Literal["between_loops", "never"]
     notes: str
     # listen and next of an unchanged DDP program
     deadline: float
@@ -84,7 +86,6 @@ class Request(Plan, total=False):
     total_steps: int
     saves_on_notice: bool
     # gather, average
-    in_step: bool
     repeats: bool
     # bucket
     ready: int
@@ -154,7 +155,10 @@ class Message(Hello, total=False):
     batch_size: int
     deal: bool
     within: list[int]
-    no_wait: bool
+    even: bool
+    view_samples: int
+    step_samples: int
+    left: int
     bucket: int
     matched_workers: float
     unmixed_workers: float
@@ -217,3 +221,8 @@ class Frame:
     keys: Message
     blob: bytearray = field(default_factory=bytearray)
     descriptor: int | None = None  # the receiver closes it
+
+
+def share_of(step: Message, own: int, of_all: int | None) -> float:
+    """Returns a worker's `own` samples over the mean of the workers in that `step`, which have `of_all` together."""
+    return own * step["size"] / of_all if of_all else 1.0

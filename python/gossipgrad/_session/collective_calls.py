@@ -40,10 +40,10 @@ class CollectiveCalls:
             restore, self._restore_other = self._restore_other, None
             restore()
 
-    def average(self, in_step: bool) -> Message:
+    def average(self) -> Message:
         """Puts the workers' mean into the model, unless it returns `alone`. Call it inside keeping_own_weights()."""
         replica = self._replica()
-        request: Request = {"op": "average", "in_step": in_step, "repeats": True}
+        request: Request = {"op": "average", "repeats": True}
         restore_own = self._restore_other
         assert restore_own is not None
         restore_attempt = restore_own
@@ -61,9 +61,9 @@ class CollectiveCalls:
             restore_attempt()
         return answer
 
-    def gather(self, in_step: bool, file: bytearray) -> Frame:
+    def gather(self, file: bytearray) -> Frame:
         """Returns `gathered` with the files of the workers, or `alone`."""
-        request: Request = {"op": "gather", "in_step": in_step, "repeats": True}
+        request: Request = {"op": "gather", "repeats": True}
         answer = self._worker.request(request, "gathered", "alone", "again", blob=file)
         if answer.keys["op"] != "again":
             return answer

@@ -10,6 +10,7 @@ from __future__ import annotations
 import array
 import time
 from collections.abc import Iterator
+from typing import cast
 
 from .._protocol.alone import Alone
 from .._protocol.link import Stopped
@@ -25,6 +26,8 @@ class Grace(Alone):
         self._deadline = deadline
         self._members: Message = {"rank": rank, "size": max(rank + 1, replay.step.keys["size"])}
         self._last: Message = {**replay.step.keys, **self._members, "deal": False}
+        for key in ("view_samples", "step_samples", "left"):  # The other workers count no more.
+            cast(dict[str, object], self._last).pop(key, None)
         self._is_interrupted = True  # The worker may have left half a mean in the present step's gradients.
         if "samples" in plan:
             unread = len(array.array("I", replay.shard[replay.shard_read :])) - self._last["batch_size"]
@@ -53,7 +56,7 @@ class Grace(Alone):
         """Yields the rest of the present shard, and then an even share of each later epoch."""
         last, samples = self._last, plan["samples"]
         lengths = plan.get("lengths") or [samples] * (plan["epochs"] - 1) + [plan.get("last_samples", samples)]
-        at, _, count = last["within"]
+        at, count = last["within"]
         begin = last["step"] - at
         if not has_ended:
             for _ in range(0, unread, last["batch_size"]):
@@ -70,4 +73,4 @@ class Grace(Alone):
             yield Frame({"op": "epoch_end", "epoch": epoch, **self._members})
 
     def _step(self, epoch: int, begin: int, at: int, count: int) -> Frame:
-        return Frame({**self._last, "epoch": epoch, "step": begin + at, "within": [at, at + 1, count]})
+        return Frame({**self._last, "epoch": epoch, "step": begin + at, "within": [at, count]})

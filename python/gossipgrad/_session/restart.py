@@ -42,7 +42,7 @@ class Replay:
         if op == "opened":
             self.opened = answer
         elif op == "step":
-            self.shard_read += _POSITION_BYTES * answer.keys.get("batch_size", 0)
+            self.shard_read += _POSITION_BYTES * self.step.keys.get("batch_size", 0)
             if answer.keys.get("deal"):
                 self.shard, self.shard_read = answer.blob, 0
             self.step, self.updated, self.after = answer, False, None

@@ -19,6 +19,7 @@ from .._base.errors import JobError, UsageError
 from .._base.seeds import Seeds
 from .._exchange import codec, signs
 from .._exchange.gradients import Gradients, has_hook, refuse_sparse, scratch_floats
+from .._optim.sample_weights import SampleWeights
 from .._protocol.alone import Alone
 from .._protocol.gather import Gathers
 from .._protocol.link import Link, Stopped
@@ -68,9 +69,11 @@ class Session:
         self.end_loop: Callable[[], None] = lambda: None  # one whose last batches a prefetcher has taken
         self.serve_ending_worker: Callable[[], None] = lambda: None  # before an exiting script moves its model
         self.device = torch.device("cpu")  # for tensors that come from the device of another worker
-        self._options: tuple[torch.device | str, bool | None, bool] = "cpu", None, False  # of the present collect()
+        self._options: tuple[torch.device | str, bool] = "cpu", False  # of the present collect()
         self.may_exit = False  # the script has left its loop for good, if it exits now
         self.knows_rank = False  # the script has read job.rank or job.seed, so its data may differ on purpose
+        self.keeps_length = False  # The script relies on the length of each loop, which it asks for at its start.
+        self.keeps_share = False  # Its loop would go wrong with another number of batches, even between two loops.
         self._steps = count()  # of this process, beside other workers
         self._collective_calls = CollectiveCalls(worker, lambda: self.state.replica)
         self.set_up_calls = SetUpCalls(worker.hello.get("set_up_results", ""))
@@ -81,6 +84,10 @@ class Session:
     @property
     def done(self) -> bool:
         return self.phase in (Phase.DONE, Phase.CLOSED)
+
+    @property
+    def weights(self) -> SampleWeights:
+        return self.updates.weights
 
     @property
     def at_round_end(self) -> bool:
@@ -95,6 +102,7 @@ class Session:
         if isinstance(self.worker.link, Alone) and not self.worker.is_absent:
             raise Stopped("gossipgrad: the job is over on this worker")
         self.phase, self.clock, self.updates = Phase.BETWEEN_STEPS, Clock(), Updates()
+        self.keeps_length = self.keeps_share = False
         self.worker.begin_next_training()
 
     def adopt(self, module: torch.nn.Module, optimizers: Optimizers, overrides: Overrides) -> None:
@@ -116,7 +124,6 @@ class Session:
         steps: int,
         per_epoch: int,
         start: int,
-        gaps: bool = False,
         dataset: Any = None,
         stream: data_traits.FirstSamples | None = None,
     ) -> None:
@@ -176,7 +183,6 @@ class Session:
             "start": start,
             "start_read": start_read,
             "processes": worker.group.size,
-            "gaps": gaps,
             "device": device_name(model.device),
             "set_up_results": self.set_up_calls.text,
         }
@@ -347,6 +353,7 @@ class Session:
     def begin_spare(self, before_step: bool) -> None:
         """As begin_batch(), for one of no step. Its update is dropped where it would part equal replicas."""
         self._end_spare()
+        self.weights.end_step()
         self.updates.in_spare, self.updates.drops = True, bool(self.updates.gradients) or not before_step
         self.updates.watch()
         self.state.schedulers.begin_step(self.clock.position, True, self.clock.local_step)
@@ -404,23 +411,18 @@ class Session:
         return self._gathers.why_alone
 
     def collect(
-        self,
-        value: Any,
-        device: torch.device | str = "cpu",
-        first_only: bool = False,
-        in_step: bool | None = None,
-        repeats: bool = False,
+        self, value: Any, device: torch.device | str = "cpu", first_only: bool = False, repeats: bool = False
     ) -> list[Any] | None:
-        """The values of the workers that have come; None if they cannot meet. `in_step` asks for lock step.
+        """The values of the workers that have come; None if they cannot meet.
 
         A call that `repeats` outlasts a change of members or tuning, as every call between rounds does.
         """
-        self._options = device, in_step, repeats
+        self._options = device, repeats
         try:
             between_rounds = self.at_round_end
             values = self._gathers.between_rounds(value, first_only) if between_rounds else self._gathers.plain(value)
         finally:
-            self._options = "cpu", None, False
+            self._options = "cpu", False
         self.succession.follow()
         return values
 
@@ -428,13 +430,12 @@ class Session:
         if self.phase is Phase.CATCHING_UP:
             self._gathers.why_alone = _BEHIND
             return None
-        device, in_step, repeats = self._options
-        in_step = self.phase is Phase.IN_STEP if in_step is None else in_step
+        device, repeats = self._options
         if repeats and self.clock.plan and not self.at_round_end:
-            answer = self._collective_calls.gather(in_step, file)
+            answer = self._collective_calls.gather(file)
             self._check_answer(answer.keys, "job.gather() or job.agree()")
         else:
-            answer = self.worker.request({"op": "gather", "in_step": in_step}, "gathered", "alone", blob=file)
+            answer = self.worker.request({"op": "gather"}, "gathered", "alone", blob=file)
         if self.clock.between_rounds:  # a new view may have averaged again
             with torch.inference_mode(False):
                 self.state.replica.mirror.flush()
@@ -457,7 +458,7 @@ class Session:
         """Inside a step, replaces the weights by the workers' mean for good. False if they cannot meet."""
         self.state.checks.has_united = True
         with torch.inference_mode(False):
-            answer = self._exchange({"op": "average", "in_step": True}, "ok", "alone").keys
+            answer = self._exchange({"op": "average"}, "ok", "alone").keys
             self._average_iterates()
         return answer["op"] == "ok"
 
@@ -470,7 +471,7 @@ class Session:
         with calls.keeping_own_weights():
             answer: Message = {"op": "alone", "reason": _BEHIND}
             if self.phase is not Phase.CATCHING_UP:
-                answer = calls.average(self.phase is Phase.IN_STEP)
+                answer = calls.average()
             self._check_answer(answer, "job.averaged()")
             if "rank" in answer:
                 self._set_members(answer["rank"], answer["size"])
@@ -520,6 +521,8 @@ class Session:
             keys["notes"] = notes
         if self._is_leaving:
             keys["leaving"] = True
+        if self.keeps_share or self.keeps_length:
+            keys["resizes"] = "never" if self.keeps_share else "between_loops"
         answer = worker.request(keys, *answers, blob=self._gathers.settled())
         state.replica.adopt()
         self._set_members(answer.keys["rank"], answer.keys["size"])

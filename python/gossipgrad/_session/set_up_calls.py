@@ -32,12 +32,16 @@ class SetUpCalls:
 
     def __init__(self, earlier: str) -> None:
         """`earlier` is the `text` of an earlier process, or empty."""
-        self._earlier = iter(earlier.split())
+        self._earlier, self._last = iter(earlier.split()), earlier.rpartition(" ")[2]
         self._words: list[str] = []
 
     @property
     def text(self) -> str:
         return " ".join(self._words)
+
+    def last(self) -> Any:
+        """Returns the first value of the earlier process's last call, or None if that is not known."""
+        return None if self._last[:1] in ("", _CHECKSUM) else _values_in(self._last, torch.device("cpu"))[0]
 
     def record(self, values: list[Any]) -> None:
         """Notes the result of a gather, which a resumed job makes again with its present workers."""

@@ -52,7 +52,7 @@ class Clock:
 
     def begin_step(self, keys: Message) -> None:
         self.in_last_step = keys["step"] + 1 == keys["total_steps"]
-        self.disturbed |= self._view not in (None, keys["view"]) or keys.get("no_wait", False)
+        self.disturbed |= self._view not in (None, keys["view"])
         if self.rounds:
             self._follow_rounds(self.rounds, keys)
         else:
@@ -65,9 +65,10 @@ class Clock:
         self._view, self.between_rounds = keys["view"], False
 
     def _follow_rounds(self, rounds: Rounds, keys: Message) -> None:
-        (begin, end), (*places, steps) = rounds.span(keys["epoch"]), keys["within"]
+        (begin, end), (at, steps) = rounds.span(keys["epoch"]), keys["within"]
         least, total = max(self.step, self.following), rounds.bounds[-1]
-        self.step, self.following = (max(least, min(end - 1, begin + at * (end - begin) // steps)) for at in places)
+        places = (begin + each * (end - begin) // steps for each in (at, at + 1))
+        self.step, self.following = (max(least, min(end - 1, place)) for place in places)
         self.position = self.planned - 1 if self.in_last_step else self.step * self.planned // total
         self.progress = self.step / total
         self.disturbed |= steps != end - begin or total != self.planned

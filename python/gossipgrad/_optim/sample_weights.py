@@ -1,0 +1,182 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Makes every sample count as under DDP, however a step is divided. docs/design.md#shares has the reasons.
+
+Each backward pass is scaled so that a step's gradient has the size that it has on a planned worker, which is what the
+script's clipping expects. The step then counts by this worker's share of the samples.
+"""
+
+from __future__ import annotations
+
+import functools
+import math
+import threading
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any
+
+import torch
+from torch import Tensor
+
+from .._base.dtensor import shard
+from .hooks import eager, register_first_post_hook
+from .loss_scaling import LossScaling, Scaling
+
+_thread = threading.local()  # Its `weights` are those of the step that it trains, if any.
+
+
+@functools.cache
+def _watch_backward() -> None:
+    """torch has no hook at the start of a backward pass."""
+    compiler: Any = torch.compiler
+    first_gradients = compiler.disable(_first_gradients)
+    original = torch.autograd.backward
+
+    @functools.wraps(original)
+    def backward(tensors: Any, grad_tensors: Any = None, *args: Any, **kwargs: Any) -> None:
+        # A pass that is given its gradients continues another, which has been scaled.
+        original(tensors, first_gradients(tensors) if grad_tensors is None else grad_tensors, *args, **kwargs)
+
+    torch.autograd.backward = compiler.disable(backward, recursive=False)
+
+
+def _first_gradients(tensors: Any) -> list[Tensor] | None:
+    weights = getattr(_thread, "weights", None)
+    return weights.gradients_for([tensors] if isinstance(tensors, Tensor) else tensors) if weights else None
+
+
+class SampleWeights:
+    """Attributes:
+    share: this worker's samples of the present step, over the workers' mean.
+    divides, is_summed: as in Scaling, if the script or its adapter has said so. Otherwise the losses tell.
+    may_divide: the script has asked for the number of batches in a step.
+    precedes_mean: the workers average their gradients, so the share goes into the backward pass.
+    """
+
+    def __init__(self) -> None:
+        self.share = 1.0
+        self.divides: bool | None = None
+        self.is_summed: bool | None = None
+        self.may_divide = self.precedes_mean = self._has_scaled = self._has_looked = False
+        self._scaling = LossScaling()
+        self._sizes: Sequence[int] = ()
+        self._planned: tuple[float, int] | None = None
+        self._index = -1
+
+    def open(self) -> None:
+        """From here on, the backward passes of a step are scaled."""
+        _watch_backward()
+
+    def begin_step(self, sizes: Sequence[int], planned: tuple[float, int] | None, share: float) -> None:
+        """Call before the step's first batch.
+
+        Args:
+            sizes: The samples of each of this process's batches.
+            planned: The samples that a process would have under DDP, and the batch size. None if it has just those.
+            share: As the attribute.
+        """
+        self._sizes, self._planned, self.share = sizes, planned, share
+        self._index, self._has_scaled, self._has_looked = -1, False, False
+
+    def begin_batch(self, is_last: bool) -> None:
+        self._index = len(self._sizes) - 1 if is_last else min(self._index + 1, len(self._sizes) - 1)
+        _thread.weights = self
+
+    def rewind(self) -> None:
+        """The present step's batches come again."""
+        self._index = -1
+
+    def end_step(self) -> None:
+        _thread.weights = None
+        self.begin_step((), None, 1.0)
+
+    @property
+    def batch_factor(self) -> float:
+        """What the present batch's backward pass is multiplied by, without the share."""
+        if self._planned is None or self._index < 0:
+            return 1.0
+        found = self._scaling.best(self.may_divide if self.divides is None else self.divides)
+        scaling = Scaling(*(own if own is not None else each for own, each in zip(self._stated, found)))
+        (samples, batch_size), size = self._planned, self._sizes[self._index]
+        batches = math.ceil(samples / batch_size)
+        planned = batches * scaling.weight(samples / batches, batches)
+        return planned * size / sum(self._sizes) / scaling.weight(size, len(self._sizes))
+
+    @property
+    def _stated(self) -> tuple[bool | None, bool | None]:
+        return self.is_summed, self.divides
+
+    def gradients_for(self, losses: Any) -> list[Tensor] | None:
+        """Returns what a backward pass from these begins with; None for ones."""
+        is_plain = isinstance(losses, (list, tuple)) and all(
+            isinstance(loss, Tensor) and loss.numel() == 1 and loss.grad_fn is not None for loss in losses
+        )
+        if self._index < 0 or not (is_plain and losses):
+            return None
+        if not self._has_looked and None in self._stated and type(losses[0]) is Tensor:
+            self._scaling.note(losses[0], self._sizes[self._index], len(self._sizes))
+        self._has_looked = self._has_scaled = True
+        factor = self.batch_factor * (self.share if self.precedes_mean else 1)
+        return None if math.isclose(factor, 1) else [torch.full_like(loss, factor) for loss in losses]
+
+    def weigh_given(self, weights: Iterable[Tensor]) -> None:
+        """Before a mean, applies the share to gradients that the script has set itself."""
+        if not self._has_scaled:
+            self._has_scaled = True
+            _multiply_gradients(weights, self.share)
+
+
+class SharedUpdate:
+    """Hooks into an optimizer whose weights are exchanged, so that its updates count by the worker's share.
+
+    Attributes:
+    has_mixed_moments: the share then multiplies the gradient. Otherwise an adaptive optimizer would divide it out
+        again, so it multiplies the learning rate.
+    """
+
+    def __init__(self, optimizer: torch.optim.Optimizer, weights: SampleWeights) -> None:
+        """Call before the corrections hook into the optimizer, since they read the gradients and the rates."""
+        self.has_mixed_moments = False
+        self._weights = weights
+        self._rates: list[tuple[dict[str, Any], Any]] = []  # groups, with the script's own values
+        # A line search finds its own length. A wrapper may not have initialised its base.
+        if not isinstance(optimizer, torch.optim.LBFGS) and hasattr(optimizer, "_optimizer_step_post_hooks"):
+            optimizer.register_step_pre_hook(eager(self._before_step))
+            optimizer.register_state_dict_pre_hook(self._restore)  # A signal may have interrupted the step.
+            register_first_post_hook(optimizer, self._restore)
+
+    def _before_step(self, optimizer: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
+        self._restore()  # The last step may have raised.
+        if self._weights.share == 1:
+            return None
+        closure: Callable[[], Any] | None = next(iter(args[1:]), kwargs.get("closure"))
+        if not callable(closure):
+            self._weigh(optimizer)
+            return None
+
+        def compute_and_weigh() -> Any:
+            self._restore()  # The closure may read the rates, and may run several times.
+            loss = closure()
+            self._weigh(optimizer)
+            return loss
+
+        if args[1:]:
+            return (args[0], compute_and_weigh, *args[2:]), kwargs
+        return args, {**kwargs, "closure": compute_and_weigh}
+
+    def _weigh(self, optimizer: Any) -> None:
+        for group in optimizer.param_groups:
+            if self.has_mixed_moments or group.get("lr") is None:
+                _multiply_gradients(group["params"], self._weights.share)
+            else:
+                self._rates.append((group, group["lr"]))
+                group["lr"] = group["lr"] * self._weights.share
+
+    def _restore(self, *_: object) -> None:
+        while self._rates:
+            group, rate = self._rates.pop()
+            group["lr"] = rate
+
+
+@torch.no_grad()
+def _multiply_gradients(weights: Iterable[Tensor], factor: float) -> None:
+    if factor != 1 and (gradients := [shard(weight.grad) for weight in weights if weight.grad is not None]):
+        torch._foreach_mul_(gradients, factor)

@@ -1,0 +1,65 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Fits a line on workers of unequal speed, and writes down each batch and the final weights.
+
+unequal.py OUT LOOP SPEEDS, where LOOP is one of `LOOPS` and SPEEDS has a number for each rank.
+"""
+
+import json
+import os
+import pathlib
+import sys
+import time
+
+import torch
+
+import gossipgrad
+
+SAMPLES, GLOBAL_BATCH, EPOCHS = 600, 24, 2
+SECONDS_PER_SAMPLE = 0.008
+LOOPS = ("accumulating", "told_length", "smaller_batches", "own_data")
+
+
+def make():
+    """Returns the model, its optimizer and the data."""
+    torch.manual_seed(0)
+    model, inputs = torch.nn.Linear(4, 1), torch.randn(SAMPLES, 4)
+    targets = inputs.sum(1, keepdim=True) + torch.randn(SAMPLES, 1)
+    data = torch.utils.data.TensorDataset(torch.arange(SAMPLES), inputs, targets)
+    return model, torch.optim.SGD(model.parameters(), lr=0.02, momentum=0.5), data
+
+
+def main(out, loop, speeds):
+    model, optimizer, data = make()
+    job = gossipgrad.join(model, optimizer)
+    speed, records = float(speeds.split(",")[job.rank]), []
+
+    def train(ids, inputs, targets, **more):
+        time.sleep(SECONDS_PER_SAMPLE * len(ids) / speed)
+        ((model(inputs) - targets).square().mean() / job.batches_in_step).backward()
+        records.append({"step": job.step, "ids": ids.tolist(), **more})
+
+    def update():
+        optimizer.step()
+        optimizer.zero_grad()
+
+    if loop == "own_data":
+        for _ in job.steps(EPOCHS * SAMPLES // GLOBAL_BATCH, micro_batches=GLOBAL_BATCH // 2):
+            for _ in range(job.batches_in_step):
+                train(*data[torch.randint(SAMPLES, (2,))])
+            update()
+    else:
+        sizes = {"batch_size": 5 if speed == 1 else 3, "global_batch": GLOBAL_BATCH}
+        loader = job.loader(data, epochs=EPOCHS, shuffle=False, **({"batch_size": 8} if loop == LOOPS[2] else sizes))
+        for epoch in job.epochs():
+            length = len(loader) if loop == "told_length" else None
+            for batch in loader:
+                train(*batch, epoch=epoch, length=length)
+                if loader.is_last_of_step:
+                    update()
+    job.finish()
+    result = {"speed": speed, "batches": records, "weights": torch.cat([model.weight[0], model.bias]).tolist()}
+    pathlib.Path(out, f"worker-{os.getpid()}").write_text(json.dumps(result))
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
