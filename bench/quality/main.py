@@ -16,7 +16,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 import torch
-from models import IMAGES, MODELS, gpt
+from models import IMAGES, MODELS, ROWS, gpt
+from pools import POOLS, WORKERS, train_on_workers
 from simulation import Exchange, train
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -67,7 +68,9 @@ def measure(run: Run) -> tuple[float, float]:
     kept = ROOT / "build/bench/quality" / hashlib.sha256(repr((run, version)).encode()).hexdigest()
     if not kept.exists():
         model = MODELS[run.model]
-        training = model.build(run.seed, [run.rate * gpt.schedule(step / run.steps) for step in range(run.steps)])
+        rates = [run.rate * gpt.schedule(step / run.steps) for step in range(run.steps)]
+        rows = {"rows": sum(run.exchange.samples)} if run.exchange.samples else {}
+        training = model.build(run.seed, rates, **rows)
         bits = train(training, run.exchange)
         with torch.no_grad():
             figure = model.evaluate(training.model.eval())
@@ -139,6 +142,22 @@ def prices(options: argparse.Namespace) -> Iterator[list[str]]:
         yield [name, f"{gap:+.3f}"]
 
 
+def pools(options: argparse.Namespace) -> Iterator[list[str]]:
+    yield ["pool", "rows of a step", "steps", "nats above all-reduce, by seed", "mean"]
+    reference = all_reduce("transformer", WORKERS, options)
+    for name in options.pools or POOLS:
+        pool, gaps = POOLS[name], []
+        samples, steps = pool.samples, round(reference.steps * ROWS / sum(pool.samples))
+        for seed in range(1, options.seeds + 1):
+            if options.real:
+                loss, samples, steps = train_on_workers(options.bin, name, seed, reference.steps, reference.rate)
+            else:
+                loss, _ = measure(Run("transformer", steps, Exchange(WORKERS, samples=samples), reference.rate, seed))
+            gaps.append(loss - measure(reference._replace(seed=seed))[0])
+        rows = ", ".join(f"{samples.count(count)} x {count}" for count in sorted(set(samples)))
+        yield [pool.title, rows, str(steps), ", ".join(f"{gap:+.3f}" for gap in gaps), f"{statistics.mean(gaps):+.3f}"]
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(prog="scripts/bench quality", description=__doc__)
     add = parser.add_argument
@@ -152,24 +171,30 @@ def main() -> int:
     add("--same-rate", action="store_true", help="do not search for gossip's best learning rate")
     add("--prices", action="store_true", help="compare settings instead, for the transformer with 16 replicas")
     add("--signs", nargs="+", type=int, metavar="FRAGMENTS", help="measure sign-mean instead, with so many fragments")
+    add("--pools", nargs="*", choices=POOLS, help="compare pools of 16 unequal workers instead; by default all")
+    add("--real", action="store_true", help="with --pools: train on real workers, which take about 5 GB")
     add("--rate", type=float, help="the peak learning rate of all-reduce, instead of a search for the best")
-    add("--record", action="store_true", help="with --prices: replace that table in docs/benchmarks/quality.md")
+    add("--record", action="store_true", help="with --prices or --pools: replace that table in docs/benchmarks")
     options = parser.parse_args()
     if options.seeds < 1:
         parser.error("--seeds must be at least 1")
-    if options.record and not options.prices:
-        parser.error("--record needs --prices: copy other rows into their table in docs/benchmarks/quality.md")
-    if "batch-norm" in options.models and not IMAGES.is_dir():
+    has_pools = options.pools is not None
+    if options.real and not has_pools:
+        parser.error("--real needs --pools")
+    if options.record and not (options.prices or has_pools):
+        parser.error("--record needs --prices or --pools: copy other rows into docs/benchmarks/quality.md")
+    if "batch-norm" in options.models and not has_pools and not IMAGES.is_dir():
         print(f"error: {IMAGES} is missing: run scripts/install-deps data", file=sys.stderr)
         return 3
     entry = provenance.Source(options.bin, ROOT, ["ggctl"]).entry(provenance.command_line("quality"))
     torch.set_num_threads(1)
-    headings, *body = (prices if options.prices else signs if options.signs else gaps)(options)
+    part = pools if has_pools else prices if options.prices else signs if options.signs else gaps
+    headings, *body = part(options)
     table = "\n".join(f"| {' | '.join(row)} |" for row in (headings, ["---"] * len(headings), *body))
     text = f"{table}\n\n{provenance.in_words([entry])}"
     print(text)
     if options.record:
-        page.update(ROOT / "docs/benchmarks/quality.md", "quality", {"prices": text})
+        page.update(ROOT / "docs/benchmarks/quality.md", "quality", {part.__name__ + "-real" * options.real: text})
     return 0
 
 

@@ -26,7 +26,7 @@ WORDS, WORDS_IN_ROW = 2048, 16
 
 @dataclass(frozen=True)
 class Model:
-    build: Callable[[int, list[float]], Training]  # from a seed and the learning rates
+    build: Callable[..., Training]  # from a seed and the learning rates
     evaluate: Callable[[nn.Module], float]
     figure: str
     best: Callable[..., object]  # min or max

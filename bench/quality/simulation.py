@@ -4,6 +4,7 @@
 All replicas are rows of one parameter, so the optimizer must treat each value by itself, as SGD and Adam do.
 """
 
+import itertools
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 
@@ -21,7 +22,7 @@ Batch = tuple[Tensor, ...]
 
 @dataclass(frozen=True)
 class Training:
-    """`model` returns the loss of a batch. Replica r gets every p-th sample of a step's batch, from the r-th."""
+    """`model` returns the loss of a batch. Of p equal replicas, r gets every p-th sample from the r-th."""
 
     model: nn.Module
     optimizer: Callable[[list[nn.Parameter]], torch.optim.Optimizer]
@@ -46,6 +47,7 @@ class Exchange:
     exact: bool = False  # Fresh partners get their messages in fp32.
     lost: float = 0  # the share of the exchanges that fail
     sites: int = 1  # of equal size
+    samples: tuple[int, ...] = ()  # that each replica takes of a step; empty = equally many
 
     @property
     def is_fresh(self) -> bool:
@@ -115,6 +117,20 @@ def train(training: Training, exchange: Exchange) -> float:
         result: Tensor = functional_call(model, (own, own_buffers), batch)
         return result
 
+    def mean_gradients(batch: Batch) -> Tensor:
+        """Returns each replica's gradient of the mean loss of its samples. Neighbours with equally many go together."""
+        losses, first_replica, first_sample = [], 0, 0
+        for count, group in itertools.groupby(exchange.samples or [len(batch[0]) // size] * size):
+            replicas = len(list(group))
+            own_batch = tuple(rows.narrow(0, first_sample, count * replicas) for rows in batch)
+            own_batch = tuple(torch.unflatten(rows, 0, (count, replicas)).transpose(0, 1) for rows in own_batch)
+            own_buffers = {name: rows.narrow(0, first_replica, replicas) for name, rows in buffers.items()}
+            with sdpa_kernel(SDPBackend.MATH):  # the others have no rule for vmap
+                losses.append(vmap(loss)(weights.narrow(0, first_replica, replicas), own_buffers, own_batch))
+            first_replica += replicas
+            first_sample += count * replicas
+        return torch.autograd.grad(torch.cat(losses).sum(), weights)[0]
+
     def moments() -> dict[str, Tensor]:
         keys = {"exp_avg": "first", "momentum_buffer": "first", "exp_avg_sq": "second"}
         return {keys[key]: value for key, value in optimizer.state[weights].items() if key in keys}
@@ -129,17 +145,18 @@ def train(training: Training, exchange: Exchange) -> float:
     fresh = FreshPartners(weights.detach(), sizes, not exchange.exact, exchange.lost) if exchange.is_fresh else None
     partners: list[Tensor] = []
     schedule = sources_by_site(exchange)
+    samples = torch.tensor(exchange.samples or [1] * size)[:, None]
+    sample_weights = samples * size / samples.sum()
     for step, rate in enumerate(training.rates):
         if step % exchange.fragments == 0:
             earlier, partners = partners, [next(schedule) for _ in range(exchange.partner_count)]
             first, *later = partners if step else partners[:1]  # A job's first step has one partner.
-        batch = tuple(rows.view(-1, size, *rows.shape[1:]).transpose(0, 1) for rows in training.batches(step))
-        with sdpa_kernel(SDPBackend.MATH):  # the others have no rule for vmap
-            (gradient,) = torch.autograd.grad(vmap(loss)(weights, buffers, batch).sum(), weights)
+        gradient = mean_gradients(training.batches(step))
         if exchange.all_reduce:
-            gradient = gradient.mean(0).repeat(size, 1)
+            gradient = gradient.mul_(sample_weights).mean(0).repeat(size, 1)
         norms = torch.linalg.vector_norm(gradient, dim=1, keepdim=True)
-        weights.grad = gradient.mul_((training.max_norm / (norms + 1e-6)).clamp(max=1))
+        clipping = (training.max_norm / (norms + 1e-6)).clamp(max=1)
+        weights.grad = gradient.mul_(clipping if exchange.all_reduce else clipping * sample_weights)
         optimizer.param_groups[0]["lr"] = rate
         if signs:
             optimizer.step()
