@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The figures that follow from the workers' events. Each function takes one list of events per worker."""
 
+import itertools
 import statistics
 from collections.abc import Sequence
 
@@ -16,9 +17,17 @@ def step_seconds(workers: Sequence[list[Event]]) -> float:
     return statistics.median((times[i] - times[i - 1]) / WINDOW for times in ends for i in range(1, len(times)))
 
 
-def pace(workers: Sequence[list[Event]], begin: float, end: float) -> float:
-    """Steps per second and worker between two times."""
-    return sum(begin < event["at"] <= end for events in workers for event in events) / len(workers) / (end - begin)
+def steps_lost(workers: Sequence[list[Event]]) -> float:
+    """Returns the time, in steps, by which the job's steps took longer than the median of those around them.
+
+    A step that is repeated counts where it first ended.
+    """
+    ends: dict[int, float] = {}
+    for event in sorted((event for events in workers for event in events), key=lambda event: event["at"]):
+        ends.setdefault(event["step"], event["at"])
+    times = [later - earlier for earlier, later in itertools.pairwise(ends.values())]
+    usual = (statistics.median(times[max(0, at - WINDOW) : at + WINDOW + 1]) for at in range(len(times)))
+    return sum(time / median - 1 for time, median in zip(times, usual, strict=True))
 
 
 def cost_of_kill(workers: Sequence[list[Event]], killed_at: float, steps: int) -> dict[str, float]:

@@ -6,6 +6,8 @@ docs/benchmarks/pytorch.md has the method. Needs root and iproute2; nothing is l
 """
 
 import argparse
+import contextlib
+import functools
 import json
 import signal
 import subprocess
@@ -17,8 +19,10 @@ from typing import Any
 import bits
 import parts
 import race
+import rented
 import runs
 import tables
+from kept import KeptRows
 
 sys.path.append(str(runs.ROOT / "bench"))
 import page  # type: ignore[import-not-found]
@@ -27,14 +31,15 @@ from harness import net  # runs.py has put it on the path
 
 STOPPING = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 PAGE = runs.ROOT / "docs/benchmarks/pytorch.md"
-QUICK_PARTS = ("slow",)
+QUICK_PARTS = ("kill",)
+CONDITIONS = [*rented.POOLS, *race.CONDITIONS]
 VERSIONS = """
 import importlib.metadata, json
 print(json.dumps({name: importlib.metadata.version(name) for name in ("torch", "torchft")}))
 """
 
 
-class AllParts(bits.Bits, race.Race):
+class AllParts(bits.Bits, rented.Rented):
     """One object measures all parts, so that they share their runs."""
 
 
@@ -53,7 +58,10 @@ def parse() -> argparse.Namespace:
     add("--bin", type=Path, required=True, help=argparse.SUPPRESS)
     add("--quick", action="store_true", help=f"short runs of {', '.join(QUICK_PARTS)}, or of the parts in --only")
     add("--only", type=some_of(tables.PARTS), metavar="PARTS", help=f"some of {','.join(tables.PARTS)}")
-    add("--methods", type=some_of(parts.METHODS), help=f"for slow and kill: some of {','.join(parts.METHODS)}")
+    add("--methods", type=some_of(parts.METHODS), help=f"for rented, race and kill: some of {','.join(parts.METHODS)}")
+    add("--conditions", type=some_of(CONDITIONS), help=f"for rented and race: some of {','.join(CONDITIONS)}")
+    add("--composed", action="store_true", help="for rented: time a few steps of undisturbed peers, not whole runs")
+    add("--again", action="store_true", help="for rented and race: also measure the chosen rows that are kept")
     add("--rounds", type=int, default=1, help="repeat each run with this many seeds, and take medians")
     add("--text", type=Path, default=Path("/usr/share/doc/python3.11/html/_sources"), help="a file or a directory")
     add("--peer-python", metavar="PY", help="a Python with bench/pytorch/requirements.txt; default: install one")
@@ -91,37 +99,39 @@ def save(path: Path, part: str, result: dict[str, Any]) -> None:
     page.replace_file(path, json.dumps({**saved, part: result}, indent=1) + "\n")
 
 
-def measure(options: argparse.Namespace) -> dict[str, Any]:
+def measure(options: argparse.Namespace, cleanup: contextlib.ExitStack) -> dict[str, Any]:
     net.check()
     python, versions = peer_python(options.peer_python)
     source = provenance.Source(options.bin, runs.ROOT)
+    entry = source.entry(provenance.command_line("pytorch"))
+    note = ", ".join(f"{name} {version}" for name, version in versions.items()) + "."
+    programs = runs.Programs(options.bin.resolve(), python)
+    kept = KeptRows(options.out.with_suffix(".rows.json"), source, entry, options.again)
     benchmark = AllParts(
-        runs.Programs(options.bin.resolve(), python),
+        programs,
         str(options.text.resolve()),
         parts.QUICK if options.quick else parts.FULL,
         [parts.METHODS[name] for name in options.methods or parts.METHODS],
         options.rounds,
+        choice=race.Choice(kept, options.conditions or CONDITIONS, options.composed),
+        preloaded=functools.cache(lambda: cleanup.enter_context(runs.preloaded(programs))),
     )
-    entry = source.entry(provenance.command_line("pytorch"))
-    entry["note"] = ", ".join(f"{name} {version}" for name, version in versions.items()) + "."
     report = {}
     for part in options.only:
         print(f"== {part}", file=sys.stderr)
         rows = getattr(benchmark, part)()
         if source.rebuilt():
             raise runs.Failed(f"the programs in {options.bin} changed while they were measured")
-        tables.add_speedups(rows)
-        report[part] = {"source": entry, "rows": rows}
+        sources = kept.take_sources() or [entry]
+        report[part] = {"sources": sources, "note": note, "rows": rows}
+        text = f"{tables.markdown(part, rows)}\n\n{provenance.in_words(sources)}\n\n{note}"
         save(options.out, part, report[part])
         if options.record:
-            page.update(
-                PAGE.with_name("shaped.md") if part.startswith("bits") else PAGE,
-                "pytorch",
-                {part: f"{tables.markdown(part, rows)}\n\n{provenance.in_words([entry])}"},
-            )
+            page.update(PAGE.with_name("shaped.md") if part.startswith("bits") else PAGE, "pytorch", {part: text})
         if options.output == "table":
-            print(tables.markdown(part, rows), end="\n\n", flush=True)
-    print(provenance.in_words([entry]) if options.output == "table" else json.dumps(report, indent=1))
+            print(text, end="\n\n", flush=True)
+    if options.output == "json":
+        print(json.dumps(report, indent=1))
     return report
 
 
@@ -136,7 +146,8 @@ def main() -> int:
     for number in STOPPING:
         signal.signal(number, stop)
     try:
-        report = measure(options)
+        with contextlib.ExitStack() as cleanup:
+            report = measure(options, cleanup)
     except (net.Unavailable, runs.Failed) as error:
         print(f"error: {error}", file=sys.stderr)
         return 1 if isinstance(error, runs.Failed) else 3

@@ -5,12 +5,14 @@ import dataclasses
 import functools
 import statistics
 import time
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 import runs
+from kept import KeptRows
 from parts import DDP, METHODS, OURS, Benchmark, Figures, Method, Row, show, until_loss
 
-JOB = {"workers": 16, "width": 64, "learning_rate": 0.02}
+JOB = {"width": 64, "learning_rate": 0.02}
 MBIT = 1000
 GPU_SECONDS = 0.3
 KILL_EVERY = 100  # steps
@@ -18,22 +20,37 @@ CHECKPOINT_STEPS = 50
 FIRST_KILL = 75  # It is halfway between two checkpoints, so a restart repeats the average number of steps.
 TIMED_STEPS = 32  # of a peer without kills
 UNTIMED_STEPS = 12  # At their start, DDP builds its buckets and ggrun measures the link.
-RACERS = [METHODS["ddp-fp16"], METHODS["torchft"], Method("ggrun", "ggrun"), OURS]  # Speeds refer to the first.
+RACERS = [METHODS[name] for name in ("ddp-fp16", "torchft", "ggrun", "ours")]  # Speeds refer to the first.
 
 
 @dataclasses.dataclass(frozen=True)
 class Condition:
     name: str
     recipe: dict[str, Any] = dataclasses.field(default_factory=dict)
-    has_kills: bool = False
+    speeds: tuple[float, ...] = (1,)  # The workers take them in turn.
+    has_losses: bool = False
+
+    def job(self, workers: int, seed: int) -> dict[str, Any]:
+        """Returns the fields of a recipe that are the same for all methods."""
+        speeds = (self.speeds * workers)[-workers:]
+        return {**JOB, "gpu_seconds": GPU_SECONDS, **self.recipe, "workers": workers, "speeds": speeds, "seed": seed}
 
 
-CONDITIONS = [
-    Condition("quiet"),
-    Condition("steps vary by 30%", {"gpu_variation": 0.3}),
-    Condition("one at half speed", {"sleep_seconds": GPU_SECONDS}),
-    Condition(f"a kill every {KILL_EVERY} steps", {"checkpoint_steps": CHECKPOINT_STEPS}, has_kills=True),
-]
+CONDITIONS = {
+    "quiet": Condition("quiet"),
+    "varying": Condition("steps vary by 30%", {"gpu_variation": 0.3}),
+    "half-speed": Condition("one at half speed", speeds=(1,) * 15 + (0.5,)),
+    "kills": Condition(f"a kill every {KILL_EVERY} steps", {"checkpoint_steps": CHECKPOINT_STEPS}, has_losses=True),
+}
+
+
+@dataclasses.dataclass(frozen=True)
+class Choice:
+    """Says which rows a command measures, beside the methods. A table also has the rows that are kept."""
+
+    kept: KeptRows
+    conditions: Sequence[str]
+    composes: bool  # The times of undisturbed peers are composed from a few steps, also in the part `rented`.
 
 
 def first_step_after(run: runs.Run, moment: float) -> float:
@@ -43,37 +60,69 @@ def first_step_after(run: runs.Run, moment: float) -> float:
 
 
 class Race(Benchmark):
+    def __init__(self, *arguments: Any, choice: Choice, preloaded: Callable[[], runs.Programs]) -> None:
+        """The first arguments are Benchmark's. `preloaded` returns programs whose start is cheap."""
+        super().__init__(*arguments)
+        self._choice, self._preloaded = choice, preloaded
+        self._steps = self._sizes.training // 2  # of DDP
+
     def race(self) -> list[Row]:
+        return self._race_table(CONDITIONS, lambda _: RACERS, self._time_to_loss)
+
+    def _race_table(
+        self,
+        conditions: Mapping[str, Condition],
+        racers: Callable[[Condition], list[Method]],
+        measure: Callable[[Condition, bool, Method, int], Figures],
+    ) -> list[Row]:
+        """`measure` is told whether the condition is wanted."""
         rows: list[Row] = []
-        for condition in CONDITIONS:
-            own = self._rows(RACERS, self._rounds, functools.partial(self._time_to_loss, condition))
+        for key, condition in conditions.items():
+            is_wanted = key in self._choice.conditions
+            own = self._rows(racers(condition), self._rounds, functools.partial(measure, condition, is_wanted))
             for row in own:
                 row["condition"] = condition.name
                 if "seconds" in row and "seconds" in own[0]:
                     row["speedup"] = own[0]["seconds"] / row["seconds"]
-            rows += own
+            rows += [row for row in own if row.keys() & {"seconds", "failed"}]
         return rows
 
-    def _time_to_loss(self, condition: Condition, method: Method, seed: int) -> Figures:
-        steps = self._sizes.training // 2
-        target = self._train(DDP, 0, steps, seed=seed, **JOB)["loss"]
-        job = {**JOB, **condition.recipe, "seed": seed, "gpu_seconds": GPU_SECONDS}
-        if method is OURS:
-            # Runs without the waits find the likely length sooner.
-            likely = until_loss(lambda length: self._train(OURS, 0, length, seed=seed, **JOB), steps, target)["steps"]
-            return until_loss(lambda length: self._whole_job(condition, length, job), likely, target)
-        step = self._step_with_kill(method, job) if condition.has_kills else self._step(method, job)
-        return {"steps": steps, "loss": target, "step": step, "seconds": steps * step}
+    def _kept(self, what: str, method: Method, job: object, measure: Callable[[], Figures], is_wanted: bool) -> Figures:
+        key = repr((what, method.name, self._text, self._steps, job))
+        return self._choice.kept.get(key, measure, is_wanted and method in self._methods)
+
+    def _target(self, job: dict[str, Any]) -> float:
+        """Returns DDP's loss, from a run without the sleeps."""
+        plain = {key: job[key] for key in (*JOB, "workers", "batch", "seed") if key in job}
+        recipe = self._recipe(DDP, self._steps, **plain)
+
+        def measure() -> Figures:
+            with runs.started(self._preloaded(), recipe, {}, 0) as run:
+                return {"loss": run.loss()}
+
+        return float(self._choice.kept.get(repr(recipe), measure, is_wanted=True, is_shared=True)["loss"])
+
+    def _time_to_loss(self, condition: Condition, is_wanted: bool, method: Method, seed: int) -> Figures:
+        job, steps = condition.job(self._sizes.racers, seed), self._steps
+
+        def measure() -> Figures:
+            target = self._target(job)
+            if method is OURS:
+                return until_loss(lambda length: self._whole_job(condition, length, job), steps, target)
+            step = self._step_with_kill(method, job) if condition.has_losses else self._step(method, job)
+            return {"steps": steps, "loss": target, "step": step, "seconds": steps * step}
+
+        return self._kept("race", method, job, measure, is_wanted)
 
     def _whole_job(self, condition: Condition, steps: int, job: dict[str, Any]) -> Figures:
-        """Trains in a single round, so that only the final average helps the loss."""
-        recipe = self._recipe(OURS, steps, round_steps=steps, **job)
-        with runs.started(self._programs, recipe, {}, MBIT) as run:
-            for kill in range(FIRST_KILL, steps, KILL_EVERY) if condition.has_kills else ():
+        recipe = self._recipe(OURS, steps, accumulates=True, **job)
+        # A replacement loads torch, as those of the peers do.
+        with runs.started(self._programs if condition.has_losses else self._preloaded(), recipe, {}, MBIT) as run:
+            for kill in range(FIRST_KILL, steps, KILL_EVERY) if condition.has_losses else ():
                 run.wait_for_steps(kill)
                 run.kill_and_replace()
             # A replacement that comes after the end has nothing to finish.
-            finishers = run.size - condition.has_kills
+            finishers = run.size - condition.has_losses
             loss = run.loss(finishers)
             end = max(run.result(f"{slot}.done") for slot in range(finishers))
             seconds = end - first_step_after(run, 0)
@@ -83,7 +132,7 @@ class Race(Benchmark):
 
     def _step(self, peer: Method, job: dict[str, Any]) -> float:
         """Returns the seconds of a mean step."""
-        with runs.started(self._programs, self._recipe(peer, TIMED_STEPS, **job), {}, MBIT) as run:
+        with runs.started(self._preloaded(), self._recipe(peer, TIMED_STEPS, **job), {}, MBIT) as run:
             run.wait_for_end()
             timed = [run.events(slot)[UNTIMED_STEPS - 1 :] for slot in range(run.size)]
         return statistics.median((events[-1]["at"] - events[0]["at"]) / (len(events) - 1) for events in timed)
@@ -105,7 +154,8 @@ class Race(Benchmark):
 
     def _lone_start(self, peer: Method, job: dict[str, Any]) -> float:
         """Returns the seconds from the start of a single worker to its first step."""
-        with runs.started(self._programs, self._recipe(peer, 1, **{**job, "workers": 1}), {}, MBIT) as run:
+        recipe = self._recipe(peer, 1, **{**job, "workers": 1, "speeds": ()})
+        with runs.started(self._programs, recipe, {}, MBIT) as run:
             started_at = time.monotonic()
             run.wait_for_end()
             return first_step_after(run, 0) - started_at

@@ -3,6 +3,7 @@
 
 import contextlib
 import dataclasses
+import importlib
 import json
 import os
 import signal
@@ -21,7 +22,15 @@ from harness import cluster, net, processes  # noqa: E402
 
 TIMEOUT_SECONDS = 600  # of any one wait
 POLL_SECONDS = 0.1  # torchrun's --monitor-interval
+ENVIRONMENT = {
+    "PYTHONPATH": f"{ROOT / 'python'}:{ROOT / 'examples/pytorch'}",
+    "OMP_NUM_THREADS": "1",
+    "CUDA_VISIBLE_DEVICES": "",
+}
 RESTARTING = ("ddp", "ddp-fp16", "ggrun")
+# torchrun notices a loss after our lease of 3 s instead of 15 s, and waits 4 s for further machines instead of 30 s.
+# Its agents poll only once a second, so that a shorter wait misses some, which then cause another restart.
+RENDEZVOUS = "is_host=false,keep_alive_interval=1,keep_alive_max_attempt=3,last_call_timeout=4"
 
 
 class Failed(Exception):
@@ -29,7 +38,7 @@ class Failed(Exception):
 
 
 class Event(TypedDict):
-    """A step that has ended."""
+    """A batch that has ended. Without accumulation, that is a step."""
 
     at: float  # CLOCK_MONOTONIC, seconds
     step: int
@@ -43,6 +52,20 @@ class Programs:
     bin: Path  # of gg-coordinator, gg-worker and ggctl
     python: str
     script: tuple[str, ...] = ("train.py",)  # of this directory, with the arguments before the role
+    variables: Mapping[str, str] = dataclasses.field(default_factory=dict)  # for every Python program
+
+
+@contextlib.contextmanager
+def preloaded(programs: Programs) -> Iterator[Programs]:
+    """Yields programs that fork from a process which has loaded torch, so that a start costs the cores little."""
+    sys.path.append(str(ROOT / "tests/python"))
+    start_server = importlib.import_module("fork_start").start_fork_server
+    site = str(ROOT / "tests/python/site")
+    with tempfile.TemporaryDirectory(prefix="gg-bench-") as directory:
+        address = f"{directory}/socket"
+        with start_server(address, programs.python, **{**ENVIRONMENT, "PYTHONPATH": site}):
+            variables = {"PYTHONPATH": f"{ENVIRONMENT['PYTHONPATH']}:{site}", "TEST_FORK_SERVERS": address}
+            yield dataclasses.replace(programs, variables=variables)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -67,11 +90,7 @@ class Run:
         self.cluster.grace_seconds = 10
         self.children = self.cluster.process_of
         self.attempt = 0
-        self.environment = {
-            "PYTHONPATH": f"{ROOT / 'python'}:{ROOT / 'examples/pytorch'}",
-            "OMP_NUM_THREADS": "1",
-            "CUDA_VISIBLE_DEVICES": "",
-        }
+        self.environment = {**ENVIRONMENT, **programs.variables}
 
     def address(self, host: int) -> str:
         return self.hosts.address[host] if self.shaped else "127.0.0.1"
@@ -109,6 +128,14 @@ class Run:
             launcher += ["--master-addr", self.address(1)]
             variables = {"GOSSIPGRAD_LOCAL_RANK": str(slot), "GOSSIPGRAD_BIN": str(self.programs.bin)}
             self.spawn(name, host, [*launcher, *program], **variables)
+        elif self.recipe.library.startswith("elastic"):
+            python, *program = self.script("train")
+            launcher = [python, "-m", "torch.distributed.run", f"--nnodes=1:{self.size}", "--max-restarts=1000"]
+            launcher += ["--rdzv-backend=c10d", "--rdzv-id=bench", f"--rdzv-endpoint={self.result('rendezvous.json')}"]
+            launcher += [f"--rdzv-conf={RENDEZVOUS}", f"--local-addr={self.address(host)}"]
+            # A shared store would keep the addresses of the last process group.
+            variables = {"GOSSIPGRAD_LOCAL_RANK": str(slot), "TORCH_DISABLE_SHARE_RDZV_TCP_STORE": "1"}
+            self.spawn(name, host, [*launcher, *program], **variables)
         else:
             self.spawn(name, host, self.script("train"), GOSSIPGRAD_LOCAL_RANK=str(slot))
 
@@ -117,6 +144,8 @@ class Run:
         if self.recipe.library.startswith("torchft"):
             self.spawn("lighthouse", 0, self.script("lighthouse"))
             self.result("lighthouse.json")
+        if self.recipe.library.startswith("elastic"):
+            self.spawn("rendezvous", 0, self.script("rendezvous"))
         if self.recipe.library == "gossipgrad":
             self.cluster.host_of[self.cluster.coordinator_name] = 0
             self.cluster.spawn_coordinator(f"{self.address(0)}:0")
@@ -143,8 +172,8 @@ class Run:
         lines = path.read_text().split("\n")[:-1] if path.exists() else []  # the last one may be incomplete
         return [json.loads(line) for line in lines]
 
-    def wait(self, what: str, condition: Callable[[], object]) -> None:
-        deadline = time.monotonic() + TIMEOUT_SECONDS
+    def wait(self, what: str, condition: Callable[[], object], seconds: float = TIMEOUT_SECONDS) -> None:
+        deadline = time.monotonic() + seconds
         while not condition():
             for name, child in self.children.items():
                 if child.poll():
@@ -158,7 +187,7 @@ class Run:
             time.sleep(POLL_SECONDS)
 
     def wait_for_steps(self, count: int) -> None:
-        self.wait(f"{count} steps of worker 0", lambda: len(self.events(0)) >= count)
+        self.wait(f"{count} steps of worker 0", lambda: len({event["step"] for event in self.events(0)}) >= count)
 
     def wait_for_end(self, workers: int = 0) -> None:
         for slot in range(workers or self.size):
@@ -174,24 +203,33 @@ class Run:
         command = self.cluster.command("describe", "job", "bench", "-o", "json")
         status = json.loads(processes.output(command, 60)[1])["status"]
         for event in status["events"]:
-            if event["reason"] in ("ExchangeTuned", "NoWait", "LinkBound"):
+            if event["reason"] in ("ExchangeTuned", "Shares", "LinkBound"):
                 print(event["message"], file=sys.stderr)
         if not (chosen := status.get("tuning")):
             return "no change"
         counts = (f"{name} {chosen[name]}" for name in ("partners", "fragments", "period") if chosen[name] > 1)
-        return ", ".join(
-            [
-                chosen["mode"],
-                chosen["encoding"] if chosen["algorithm"] == "gossip-grad" else chosen["algorithm"],
-                *counts,
-            ]
-        )
+        exchange = chosen["encoding"] if chosen["algorithm"] == "gossip-grad" else chosen["algorithm"]
+        return ", ".join([exchange, *counts])
 
     def loss(self, workers: int = 0) -> float:
         """Waits for the end of training, so that the evaluation takes no time from it."""
         self.wait_for_end(workers)
+        return self.evaluate()
+
+    def evaluate(self) -> float:
+        """Returns the loss of the workers that have finished."""
         self.spawn("evaluation", 0, self.script("evaluate"))
         return float(self.result("loss.json"))
+
+    def lose(self, slot: int) -> None:
+        """Kills all processes of a worker's host. It needs a run with a rate, in which that host is its own."""
+        launcher = self.children.pop(f"worker-{slot}")
+        launcher.kill()
+        launcher.wait()
+        for pid in net.ip("netns", "pids", self.hosts.space(slot + 1)).split():
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(int(pid), signal.SIGKILL)
+        self.attempt += 1
 
     def kill_and_replace(self) -> None:
         """Kills the last worker and its script. Its replacement starts at once, with all others if they must."""

@@ -2,7 +2,7 @@
 """A part's rows as Markdown."""
 
 from bits import BITS, OVERHEAD_BITS
-from parts import DDP, MBIT, ROUNDS, SLOWDOWN, Row
+from parts import MBIT, Row
 
 BITS_COLUMNS = (
     ("loss after DDP's steps", "equal_loss", ".3f"),
@@ -13,9 +13,25 @@ BITS_COLUMNS = (
     ("speed against the first", "speedup", ".2f"),
     ("tuned to", "settings", "s"),
 )
-BOUNDS = {"steps": "over ", "seconds": "over ", "speedup": "under "}  # of a run that has not reached its loss
+# of a run that has not reached its loss
+BOUNDS = {"steps": "over ", "seconds": "over ", "clock": "over ", "speedup": "under "}
 # By part, in the order in which they run: the title, and each column's heading, key and format.
 PARTS = {
+    "rented": (
+        "Time to DDP's loss on a rented pool, 16 workers",
+        (
+            ("pool", "condition", "s"),
+            ("steps", "steps", ".0f"),
+            ("final loss", "loss", ".3f"),
+            ("DDP's loss", "target", ".3f"),
+            ("machines, mean", "machines", ".1f"),
+            ("changes", "changes", ".0f"),
+            ("steps lost a change", "steps_lost", ".1f"),
+            ("seconds, composed", "composed", ".0f"),
+            ("seconds by the clock", "clock", ".0f"),
+            ("speed against DDP", "speedup", ".2f"),
+        ),
+    ),
     "race": (
         "Time to all-reduce's loss, 16 workers",
         (
@@ -42,25 +58,6 @@ PARTS = {
     ),
     "bits_sixteen": (f"Sixteen workers at {BITS} bits", BITS_COLUMNS),
     "bits_wide": (f"Eight workers at {BITS} bits, width 256", BITS_COLUMNS),
-    "slow": (
-        f"Pace of the others with one worker {SLOWDOWN} times slower, at {MBIT} Mbit/s",
-        (
-            ("sleep, ms", "sleep_ms", ".0f"),
-            ("steps/s, first half", "first_pace", ".1f"),
-            ("steps/s, second half", "pace", ".1f"),
-            ("speed against DDP", "speedup", ".2f"),
-        ),
-    ),
-    "rounds": (
-        f"Pace of the others over {ROUNDS} rounds with one worker {SLOWDOWN} times slower, on loopback",
-        (
-            ("steps/s, all equal", "equal_pace", ".2f"),
-            ("steps/s, one slow", "pace", ".2f"),
-            ("pace kept, %", "kept_percent", ".1f"),
-            ("saves", "saves", ".0f"),
-            ("samples never read", "samples_unread", ".0f"),
-        ),
-    ),
     "kill": (
         f"Cost of a kill, at {MBIT} Mbit/s",
         (
@@ -70,14 +67,6 @@ PARTS = {
         ),
     ),
 }
-
-
-def add_speedups(rows: list[Row]) -> None:
-    """Above 1 is better than DDP."""
-    ddp = next((row for row in rows if row["method"] == DDP.name), {})
-    for row in rows:
-        if "pace" in row and ddp.get("pace"):
-            row["speedup"] = row["pace"] / ddp["pace"]
 
 
 def markdown(part: str, rows: list[Row]) -> str:

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """The one training script: the model of examples/pytorch/gpt.py under each library. runs.py starts it.
 
-    train.py train|evaluate|lighthouse DIRECTORY
+    train.py train|evaluate|lighthouse|rendezvous DIRECTORY
 
-DIRECTORY has recipe.json. A worker appends a line of JSON to SLOT.events for each step that counts, and writes
+DIRECTORY has recipe.json. A worker appends a line of JSON to SLOT.events for each batch that counts, and writes
 SLOT.weights and SLOT.done at its end. Times are CLOCK_MONOTONIC, which all processes of a machine share.
 """
 
@@ -23,7 +23,7 @@ from typing import Any
 import gpt  # type: ignore[import-not-found]  # runs.py puts examples/pytorch on the path
 import torch
 import torch.distributed as dist
-from recipe import BATCH, LAST, Recipe
+from recipe import Recipe
 from torch import Tensor, nn
 from torch.distributed.algorithms.ddp_comm_hooks.default_hooks import fp16_compress_hook, fp16_compress_wrapper
 from torch.distributed.algorithms.ddp_comm_hooks.powerSGD_hook import PowerSGDState, powerSGD_hook
@@ -43,6 +43,10 @@ def publish(path: Path, value: object) -> None:
     draft.replace(path)
 
 
+def sleep_until(moment: float) -> None:
+    time.sleep(max(0, moment - time.monotonic()))
+
+
 class Trainer:
     """Trains without any exchange. Each library overrides what it does differently."""
 
@@ -53,10 +57,11 @@ class Trainer:
         self.wrapped: nn.Module = self.model
         self.optimizer = torch.optim.AdamW(self.model.parameters(), betas=(0.9, 0.95), weight_decay=0.1, foreach=True)
         rows, _ = gpt.read(Path(recipe.text))
-        self.rows = gpt.draw(rows, recipe.steps * recipe.workers * BATCH, recipe.seed)
+        self.rows = gpt.draw(rows, recipe.steps * recipe.global_batch, recipe.seed)
         self.step = 0  # the one in progress
-        self.progress = self.until = 0.0
-        self.gpu_times = random.Random(f"{recipe.seed} {slot}")
+        self.progress = self.until = self.gpu_done = 0.0
+        if recipe.pads_batches:  # This gradient is the last of a backward pass.
+            self.model.tokens.weight.register_hook(lambda _: sleep_until(self.gpu_done))
 
     def join(self) -> None:
         """Meets the other workers."""
@@ -72,8 +77,12 @@ class Trainer:
         """Sample numbers, in the order of DistributedSampler and of job.loader without shuffling."""
         while self.step < self.recipe.steps:
             self.progress = self.step / self.recipe.steps
-            yield (self.step * BATCH + torch.arange(BATCH)) * self.recipe.workers + self.slot
+            yield self.step * self.recipe.global_batch + self.own_part()
             self.advance()
+
+    def own_part(self) -> Tensor:
+        """Returns this worker's positions in a global batch."""
+        return torch.arange(self.slot, self.recipe.global_batch, self.recipe.workers)
 
     def advance(self) -> None:
         self.step += 1
@@ -81,18 +90,23 @@ class Trainer:
     def set_learning_rate(self) -> None:
         self.optimizer.param_groups[0]["lr"] = self.recipe.learning_rate * gpt.schedule(self.progress)
 
-    def wait_for_gpu(self) -> None:
-        variance = math.log1p(self.recipe.gpu_variation**2)
-        time.sleep(self.recipe.gpu_seconds * self.gpu_times.lognormvariate(-variance / 2, math.sqrt(variance)))
+    def gpu_seconds(self, samples: int) -> float:
+        recipe, variance = self.recipe, math.log1p(self.recipe.gpu_variation**2)
+        noise = random.Random(f"{recipe.seed} {self.slot} {self.step}").lognormvariate(-variance / 2, variance**0.5)
+        return recipe.gpu_seconds * samples / recipe.batch / recipe.speed(self.slot) * noise
+
+    def loss(self, samples: Tensor) -> Tensor:
+        loss: Tensor = self.wrapped(self.rows[samples])
+        return loss
 
     def backward(self, samples: Tensor) -> None:
-        loss = self.wrapped(self.rows[samples])
-        self.wait_for_gpu()
-        if self.slot == LAST and self.recipe.sleep_seconds:
-            time.sleep(self.recipe.sleep_seconds)
+        self.gpu_done = time.monotonic() + self.gpu_seconds(len(samples))
+        loss = self.loss(samples)
+        if not self.recipe.pads_batches:
+            time.sleep(self.gpu_seconds(len(samples)))
         if not self.recipe.hides_traffic:
-            time.sleep(max(0, self.until - time.monotonic()))
-        loss.backward()
+            sleep_until(self.until)
+        loss.backward()  # type: ignore[no-untyped-call]
 
     def update(self) -> None:
         self.set_learning_rate()
@@ -101,13 +115,11 @@ class Trainer:
 
     def train(self, samples: Tensor) -> bool:
         """One step. Returns whether the samples went into the model."""
-        own_sleep = self.recipe.sleep_seconds if self.slot == LAST else 0
-        self.until = time.monotonic() + self.recipe.min_step_seconds + own_sleep
+        self.until = time.monotonic() + self.recipe.min_step_seconds
         self.optimizer.zero_grad()
         self.backward(samples)
         self.update()
-        if (rest := self.until - time.monotonic()) > 0:
-            time.sleep(rest)
+        sleep_until(self.until)
         return True
 
     def finish(self) -> None:
@@ -120,16 +132,24 @@ class GossipGrad(Trainer):
 
     def batches(self) -> Iterator[Tensor]:
         numbers: Any = range(len(self.rows))
-        round_steps = self.recipe.round_steps or None
-        loader = self.job.loader(numbers, batch_size=BATCH, epochs=1, round_steps=round_steps, shuffle=False)
-        for _ in self.job.rounds() if round_steps else self.job.epochs():
-            for samples in loader:
+        global_batch = self.recipe.global_batch if self.recipe.accumulates else None
+        self.loader = self.job.loader(numbers, batch_size=self.recipe.batch, global_batch=global_batch, shuffle=False)
+        for _ in self.job.epochs():
+            for samples in self.loader:
                 self.step, self.progress = self.job.step, self.job.progress
                 yield samples
-            if round_steps and self.job.is_writer:
-                torch.save(self.model.state_dict(), self.directory / "model.pt")
-                with open(self.directory / "saves", "a") as saves:
-                    print(self.job.step, file=saves)
+
+    def loss(self, samples: Tensor) -> Tensor:
+        return super().loss(samples) / self.loader.batches_in_step
+
+    def train(self, samples: Tensor) -> bool:
+        if not self.recipe.accumulates:
+            return super().train(samples)
+        self.backward(samples)
+        if self.loader.is_last_of_step:
+            self.update()
+            self.optimizer.zero_grad()
+        return True
 
     def finish(self) -> None:
         self.job.finish()
@@ -145,25 +165,28 @@ class Ddp(Trainer):
             self.model.load_state_dict(saved["model"])
             self.optimizer.load_state_dict(saved["optimizer"])
             self.step = saved["step"]
-        store = f"file://{self.directory}/store-{os.environ['BENCH_ATTEMPT']}"
-        if dist.is_torchelastic_launched():
-            store = "env://"
-        dist.init_process_group("gloo", store, TIMEOUT, self.recipe.workers, self.slot)
+        self.form_group()
         # One bucket for PowerSGD: over gloo, the chained collectives of several would overtake each other.
         cap = 1000 if self.recipe.library == "powersgd" else None
         # Its links are too slow for the first broadcast, and the seed gives all the same weights.
         self.wrapped = ddp = nn.parallel.DistributedDataParallel(
             self.model, init_sync=cap is None, bucket_cap_mb=cap, gradient_as_bucket_view=True
         )
-        if self.recipe.library == "ddp-fp16":
+        if self.recipe.library.endswith("-fp16"):
             ddp.register_comm_hook(None, fp16_compress_hook)
         if self.recipe.library == "powersgd":
             state = PowerSGDState(None, self.recipe.rank, start_powerSGD_iter=2, orthogonalization_epsilon=1e-6)
             ddp.register_comm_hook(state, fp16_compress_wrapper(powerSGD_hook))
 
+    def form_group(self) -> None:
+        store = f"file://{self.directory}/store-{os.environ['BENCH_ATTEMPT']}"
+        if dist.is_torchelastic_launched():
+            store = "env://"
+        dist.init_process_group("gloo", store, TIMEOUT, self.recipe.workers, self.slot)
+
     def advance(self) -> None:
         self.step += 1
-        if self.slot == 0 and self.recipe.checkpoint_steps and self.step % self.recipe.checkpoint_steps == 0:
+        if dist.get_rank() == 0 and self.recipe.checkpoint_steps and self.step % self.recipe.checkpoint_steps == 0:
             state = {"model": self.model.state_dict(), "optimizer": self.optimizer.state_dict(), "step": self.step}
             torch.save(state, self.directory / "checkpoint.part")
             (self.directory / "checkpoint.part").replace(self.checkpoint)
@@ -171,6 +194,41 @@ class Ddp(Trainer):
     def finish(self) -> None:
         dist.barrier()
         dist.destroy_process_group()
+
+
+class ElasticDdp(Ddp):
+    """DDP under an elastic torchrun, which restarts all workers at each change. They keep the global batch."""
+
+    def form_group(self) -> None:
+        if int(os.environ["WORLD_SIZE"]) == self.recipe.workers:
+            (self.directory / "complete").touch()
+        elif not (self.directory / "complete").exists():
+            time.sleep(TIMEOUT.total_seconds())  # The late machines make torchrun start this one again.
+            raise TimeoutError("torchrun has not started all workers")
+        dist.init_process_group("gloo", "env://", TIMEOUT)
+        slots = [0] * dist.get_world_size()
+        dist.all_gather_object(slots, self.slot)
+        speeds, self.counts = [self.recipe.speed(slot) for slot in slots], [0] * len(slots)
+        for _ in range(self.recipe.global_batch):
+            _, rank = min((self.load(self.counts[rank] + 1, speed), rank) for rank, speed in enumerate(speeds))
+            self.counts[rank] += 1
+
+    def load(self, samples: int, speed: float) -> tuple[float, ...]:
+        """Each sample goes to the worker whose load it leaves lowest. So here the fastest take the remainder."""
+        return samples, -speed
+
+    def own_part(self) -> Tensor:
+        return torch.arange(self.counts[dist.get_rank()]) + sum(self.counts[: dist.get_rank()])
+
+    def loss(self, samples: Tensor) -> Tensor:
+        return super().loss(samples) * (len(samples) * len(self.counts) / self.recipe.global_batch)
+
+
+class BalancedDdp(ElasticDdp):
+    """Knows the speed of every machine, and divides the global batch by it at each start."""
+
+    def load(self, samples: int, speed: float) -> tuple[float, ...]:
+        return (samples / speed,)
 
 
 class Torchft(Trainer):
@@ -188,7 +246,7 @@ class Torchft(Trainer):
             pg=group,
             load_state_dict=self.load_state,
             state_dict=lambda: {"model": self.model.state_dict(), "optimizer": self.optimizer.state_dict()},
-            min_replica_size=self.recipe.workers - 1,
+            min_replica_size=1 if self.recipe.elastic else self.recipe.workers - 1,
             rank=0,
             world_size=1,
             store_addr=address,
@@ -213,6 +271,15 @@ class Torchft(Trainer):
     def load_state(self, state: dict[str, Any]) -> None:
         self.model.load_state_dict(state["model"])
         self.optimizer.load_state_dict(state["optimizer"])
+
+    def own_part(self) -> Tensor:
+        """An elastic job divides the global batch among the last step's workers, and drops the remainder."""
+        workers: int = self.manager.num_participants() if self.recipe.elastic else 0
+        if not workers:
+            return super().own_part()
+        count = self.recipe.global_batch // workers
+        rank: int = self.manager.participating_rank() or 0
+        return torch.arange(rank * count, (rank + 1) * count)
 
     def train(self, samples: Tensor) -> bool:
         self.manager.start_quorum()
@@ -285,6 +352,8 @@ TRAINERS: dict[str, type[Trainer]] = {
     "gossipgrad": GossipGrad,
     "ddp": Ddp,
     "ddp-fp16": Ddp,
+    "elastic-fp16": ElasticDdp,
+    "elastic-balanced-fp16": BalancedDdp,
     "ggrun": Ddp,
     "powersgd": Ddp,
     "torchft": Torchft,
@@ -323,7 +392,7 @@ def lighthouse(recipe: Recipe, directory: Path) -> None:
     from torchft.coordination import LighthouseServer
 
     address = os.environ["BENCH_ADDRESS"]
-    quorum = max(2, recipe.workers - 1)
+    quorum = 1 if recipe.elastic else max(2, recipe.workers - 1)
     server = LighthouseServer(
         f"{address}:0", quorum, join_timeout_ms=10000, quorum_tick_ms=100, heartbeat_timeout_ms=LEASE_MS
     )
@@ -331,6 +400,14 @@ def lighthouse(recipe: Recipe, directory: Path) -> None:
     signal.pause()
 
 
+def rendezvous(_recipe: Recipe, directory: Path) -> None:
+    """Serves torchrun's rendezvous, on a host that is never lost."""
+    address = os.environ["BENCH_ADDRESS"]
+    store = dist.TCPStore(address, 0, is_master=True, wait_for_workers=False)  # type: ignore[attr-defined]
+    publish(directory / "rendezvous.json", f"{address}:{store.port}")
+    signal.pause()
+
+
 if __name__ == "__main__":
-    role = {"train": train, "evaluate": evaluate, "lighthouse": lighthouse}[sys.argv[1]]
+    role = {"train": train, "evaluate": evaluate, "lighthouse": lighthouse, "rendezvous": rendezvous}[sys.argv[1]]
     role(Recipe(**json.loads(Path(sys.argv[2], "recipe.json").read_text())), Path(sys.argv[2]))
