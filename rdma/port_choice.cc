@@ -221,12 +221,6 @@ absl::StatusOr<std::vector<ChosenPort>> ChoosePorts(absl::Span<const DeviceDescr
   return chosen;
 }
 
-absl::StatusOr<ChosenPort> ChoosePort(absl::Span<const DeviceDescription> devices,
-                                      const PortWish& wish) {
-  GG_ASSIGN_OR_RETURN(std::vector<ChosenPort> ports, ChoosePorts(devices, wish));
-  return std::move(ports.front());
-}
-
 absl::StatusOr<ChosenPort> ChooseAgain(DeviceDescription device, const ChosenPort& before) {
   const std::string name = absl::StrCat(device.name, ":", before.port.number);
   const auto port = std::ranges::find(device.ports, before.port.number, &PortDescription::number);

@@ -51,10 +51,6 @@ struct ChosenPort {
 absl::StatusOr<std::vector<ChosenPort>> ChoosePorts(absl::Span<const DeviceDescription> devices,
                                                     const PortWish& wish);
 
-// Returns the first of them.
-absl::StatusOr<ChosenPort> ChoosePort(absl::Span<const DeviceDescription> devices,
-                                      const PortWish& wish);
-
 // The same port after its addresses or keys have changed; `device` is its new description. It keeps
 // its address unless that is gone or another fits better, and it keeps the IP version, which peers
 // rely on. kUnavailable, with the reason: the port has no usable address.

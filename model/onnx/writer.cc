@@ -56,11 +56,6 @@ std::string MoveWeightsOut(const std::string& location, pb::Model& model) {
 
 }  // namespace
 
-absl::StatusOr<std::string> WriteOnnx(const Graph& graph) {
-  GG_ASSIGN_OR_RETURN(const pb::Model model, onnx::MessageOf(graph));
-  return Serialized(model);
-}
-
 absl::StatusOr<ModelFiles> OnnxFiles(const Graph& graph, const std::string& path,
                                      const OnnxFileOptions& options) {
   GG_ASSIGN_OR_RETURN(pb::Model model, onnx::MessageOf(graph));

@@ -18,10 +18,6 @@
 
 namespace gg::model {
 
-// kInvalidArgument: the graph is not sound, or an op has no form in operator set 17 (names the node). kFailedPrecondition: a
-// parameter or buffer has no values (model/initial.h). kResourceExhausted: more than 2 GiB.
-absl::StatusOr<std::string> WriteOnnx(const Graph& graph);
-
 struct FileToWrite {
   std::string path, content;
 };
@@ -35,8 +31,10 @@ struct OnnxFileOptions {
   std::optional<int64_t> most_bytes = std::nullopt;  // Of one file; default: the format's limit.
 };
 
-// The same for `path`, of any size: where one file would be too large, the weights are in a second
-// one, "<path>.data". The file scales its input and output as the interface says.
+// Returns the graph as an ONNX file for `path`. Where one file would be too large, the weights are
+// in a second one, "<path>.data". The file scales its input and output as the interface says.
+// kInvalidArgument: the graph is not valid, or an op has no form in operator set 17 (names the
+// node). kFailedPrecondition: a parameter or buffer has no values (model/initial.h).
 absl::StatusOr<ModelFiles> OnnxFiles(const Graph& graph, const std::string& path,
                                      const OnnxFileOptions& options = {});
 

@@ -9,6 +9,7 @@
 #include "model/onnx/reader.h"
 #include "model/onnx/writer.h"
 #include "tests/fuzz/fuzz_target.h"
+#include "tests/support/onnx_bytes.h"
 
 namespace gg {
 namespace {

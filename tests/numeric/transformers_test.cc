@@ -12,6 +12,7 @@
 #include "model/onnx/reader.h"
 #include "model/onnx/writer.h"
 #include "tests/numeric/golden.h"
+#include "tests/support/onnx_bytes.h"
 #include "worker/nn/plan/planned_network.h"
 
 namespace gg {

@@ -20,6 +20,7 @@
 #include "rdma/load_verbs.h"
 #include "rdma/port_choice.h"
 #include "tests/rdma/meeting.h"
+#include "tests/support/first_port.h"
 #include "worker/transport/grpc/grpc_transport.h"
 #include "worker/transport/verbs/verbs_transport.h"
 

@@ -8,6 +8,7 @@
 #include <cstdlib>
 
 #include "core/clock.h"
+#include "tests/support/first_port.h"
 
 namespace gg::rdma {
 namespace {

@@ -15,6 +15,7 @@
 #include "gtest/gtest.h"
 #include "rdma/port_choice.h"
 #include "tests/support/fake_rdma/fabric.h"
+#include "tests/support/first_port.h"
 #include "tests/support/gpu_of_cards.h"
 #include "tests/support/sim_threads.h"
 #include "worker/transport/verbs/verbs_transport.h"

@@ -20,6 +20,7 @@
 #include "model/zoo/zoo.h"
 #include "platform/file.h"
 #include "tests/support/ggctl_result.h"
+#include "tests/support/onnx_bytes.h"
 #include "tests/unit/ggctl/golden.h"
 
 namespace gg {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "rdma/context.h"
+#include "tests/support/first_port.h"
 #include "tests/support/rdma_ends.h"
 
 namespace gg::rdma {

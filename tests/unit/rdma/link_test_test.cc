@@ -13,6 +13,7 @@
 #include "core/clock.h"
 #include "rdma/check/link_end.h"
 #include "tests/support/fake_rdma/fabric.h"
+#include "tests/support/first_port.h"
 
 namespace gg::rdma {
 namespace {

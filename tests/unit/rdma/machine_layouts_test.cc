@@ -13,6 +13,7 @@
 #include "rdma/port_choice.h"
 #include "rdma/verbs_table.h"
 #include "tests/support/fake_rdma/fabric.h"
+#include "tests/support/first_port.h"
 #include "tests/support/test_files.h"
 
 namespace gg::rdma {

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "tests/support/first_port.h"
 
 namespace gg::rdma {
 namespace {

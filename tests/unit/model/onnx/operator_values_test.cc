@@ -11,6 +11,7 @@
 #include "model/ops/tensors.h"
 #include "model/safetensors/safetensors.h"
 #include "model/safetensors/weights.h"
+#include "tests/support/onnx_bytes.h"
 #include "tests/unit/model/onnx/model_maker.h"
 
 namespace gg::model::onnx {

@@ -12,6 +12,7 @@
 #include "model/onnx/reader.h"
 #include "model/onnx/writer.h"
 #include "model/safetensors/weights.h"
+#include "tests/support/onnx_bytes.h"
 #include "tests/unit/model/onnx/model_maker.h"
 
 namespace gg::model::onnx {

@@ -7,6 +7,7 @@
 #include "model/onnx/reader.h"
 #include "model/onnx/writer.h"
 #include "model/stored.h"
+#include "tests/support/onnx_bytes.h"
 #include "tests/unit/model/onnx/operator_cases.h"
 
 namespace gg::model::onnx {

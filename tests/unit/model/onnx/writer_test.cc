@@ -17,6 +17,7 @@
 #include "model/onnx/reader.h"
 #include "model/zoo/zoo.h"
 #include "platform/file.h"
+#include "tests/support/onnx_bytes.h"
 #include "tests/unit/model/onnx/model_maker.h"
 #include "tests/unit/model/ops_fixture.h"
 

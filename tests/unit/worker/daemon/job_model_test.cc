@@ -24,6 +24,7 @@
 #include "model/safetensors/weights.h"
 #include "model/zoo/zoo.h"
 #include "platform/file.h"
+#include "tests/support/onnx_bytes.h"
 #include "tests/support/test_files.h"
 #include "tests/unit/worker/daemon/job_worker.h"
 
