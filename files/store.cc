@@ -222,7 +222,7 @@ absl::Status FileStore::CheckRoom(const Artifact& artifact, uint64_t bytes,
 
 absl::Status FileStore::MakeRoom(const Artifact& artifact, uint64_t bytes) {
   Discard(OutdatedParts(layout_.List(artifact.job_id()), artifact));
-  if (IsListed(artifact) && bucket_blocks_ != nullptr) return absl::OkStatus();
+  if (bucket_blocks_ != nullptr) return absl::OkStatus();
   if (CheckRoom(artifact, bytes, 0).ok()) return absl::OkStatus();
   layout_.StagingOf(artifact).Touch();
   DropUploads(kTransferIdle);
@@ -302,17 +302,8 @@ absl::StatusOr<std::shared_ptr<FileStore::Upload>> FileStore::FindOrBegin(
   }
   if (uploads_.size() >= kMaxOpenTransfers) DropUploads(kTransferIdle);
   if (uploads_.size() >= kMaxOpenTransfers) return absl::UnavailableError("too many uploads");
-  auto upload = std::make_shared<Upload>(artifact, staging);
-  uploads_[digest] = upload;
-  // What a listed artifact needs is known only when its list has arrived.
-  absl::Status status =
-      IsListed(artifact)
-          ? absl::OkStatus()
-          : MakeRoom(artifact, BytesLeft(upload->bytes, BytesBelow(staging.own_files())));
-  if (status.ok() && !staging.Has(artifact)) status = staging.WriteArtifact(artifact);
-  if (status.ok()) return upload;
-  uploads_.erase(digest);
-  return status;
+  if (!staging.Has(artifact)) GG_RETURN_IF_ERROR(staging.WriteArtifact(artifact));
+  return uploads_[digest] = std::make_shared<Upload>(artifact, staging);
 }
 
 absl::Status FileStore::ConfirmReusedBlocks(const Artifact& artifact, const UploadingJob& job) {
@@ -370,9 +361,9 @@ absl::StatusOr<v1::PutChunkResponse> FileStore::CommitIfWhole(const Artifact& ar
   v1::PutChunkResponse response;
   const absl::StatusOr<BlockStore*> blocks = BlocksHolding(artifact);
   if (!blocks.ok()) {
-    // It is packed, or an archive of its name is stored in another form.
-    response.set_complete(!IsListed(artifact) || (artifact.job_id().empty() &&
-                                                  layout_.Of(artifact).ReadArtifact().has_value()));
+    // An archive of its name may be stored in another form.
+    response.set_complete(artifact.job_id().empty() &&
+                          layout_.Of(artifact).ReadArtifact().has_value());
     return response.complete() ? absl::StatusOr<v1::PutChunkResponse>(response) : blocks.status();
   }
   GG_ASSIGN_OR_RETURN(const std::vector<std::string> missing, (*blocks)->FindMissing(artifact));
@@ -395,6 +386,7 @@ absl::StatusOr<v1::PutChunkResponse> FileStore::Put(const Artifact& artifact, ui
                                                     absl::string_view data,
                                                     const UploadingJob& job) {
   GG_RETURN_IF_ERROR(CheckArtifact(artifact));
+  if (!IsListed(artifact)) return absl::InvalidArgumentError("an upload must list its files");
   GG_ASSIGN_OR_RETURN(const std::shared_ptr<Upload> upload, FindOrBegin(artifact));
   if (upload != nullptr) {
     MutexLock own(&upload->mu);
@@ -405,7 +397,7 @@ absl::StatusOr<v1::PutChunkResponse> FileStore::Put(const Artifact& artifact, ui
       response.set_offset(upload->writer.offset());
       return response;
     }
-    if (status.ok() && IsListed(artifact)) {
+    if (status.ok()) {
       status = ConfirmReusedBlocks(artifact, job);
       if (absl::IsAborted(status))
         return status;  // The client waits for the bucket, and calls again.
@@ -414,8 +406,7 @@ absl::StatusOr<v1::PutChunkResponse> FileStore::Put(const Artifact& artifact, ui
     MutexLock lock(&mu_);
     uploads_.erase(upload->staging.path.filename());
     served_.insert(artifact.job_id());
-    if (status.ok())
-      status = IsListed(artifact) ? ReserveBlocks(artifact, job) : Commit(artifact, job);
+    if (status.ok()) status = ReserveBlocks(artifact, job);
     if (!status.ok()) Discard(upload->staging);
     GG_RETURN_IF_ERROR(WithoutRetry(status));
   }

@@ -23,7 +23,8 @@ class FileStoreTest : public testing::Test {
   FileStoreTest() { Restart(); }
   void Restart() { store_ = FileStore::Open(options_).value(); }
 
-  static Artifact Checkpoint(uint64_t number, const std::string& content) {
+  // As release 0.4 has stored it.
+  static Artifact Packed(uint64_t number, const std::string& content) {
     Artifact artifact;
     artifact.set_job_id("j");
     artifact.set_name(NameOf(CheckpointId{number, 1}));
@@ -34,8 +35,24 @@ class FileStoreTest : public testing::Test {
     return artifact;
   }
   absl::Status Store(uint64_t number, const std::string& content) {
-    GG_RETURN_IF_ERROR(store_->Put(Checkpoint(number, content), 0, "").status());
-    return store_->Put(Checkpoint(number, content), 0, content).status();
+    const Artifact artifact = Packed(number, content);
+    const ArtifactDirectory place = store_->layout().Of(artifact);
+    GG_RETURN_IF_ERROR(place.WriteArtifact(artifact));
+    ArtifactWriter writer(artifact, place.own_files());
+    GG_RETURN_IF_ERROR(writer.Write(0, ""));
+    return writer.Write(0, content);
+  }
+  // Its list is `list`.
+  static Artifact Listed(uint64_t number, const std::string& list) {
+    Artifact artifact = Packed(number, list);
+    artifact.mutable_list()->Swap(artifact.mutable_files());
+    return artifact;
+  }
+  // A list without blocks, so that the upload ends with it.
+  static std::string ListOfEmptyFile() {
+    FileList list;
+    list.add_entries()->set_path("weights");
+    return list.SerializeAsString();
   }
   std::vector<uint64_t> Numbers() const {
     std::vector<uint64_t> numbers;
@@ -50,26 +67,29 @@ class FileStoreTest : public testing::Test {
 };
 
 TEST_F(FileStoreTest, AnUploadResumesAfterARestartAndIgnoresRepeats) {
-  const Artifact artifact = Checkpoint(1, "abcdef");
+  const std::string list = ListOfEmptyFile();
+  const Artifact artifact = Listed(1, list);
   const std::string token = store_->TokenOf("j");
   EXPECT_EQ(store_->Put(artifact, 0, "").value().offset(), 0);
-  for (int i = 0; i < 2; ++i) EXPECT_EQ(store_->Put(artifact, 0, "abc").value().offset(), 3);
+  for (int i = 0; i < 2; ++i)
+    EXPECT_EQ(store_->Put(artifact, 0, list.substr(0, 3)).value().offset(), 3);
   Restart();
   EXPECT_EQ(store_->TokenOf("j"), token);
   EXPECT_THAT(Numbers(), ElementsAre());
   EXPECT_EQ(store_->Put(artifact, 0, "").value().offset(), 3);
-  for (int i = 0; i < 2; ++i) EXPECT_TRUE(store_->Put(artifact, 3, "def").value().complete());
-  EXPECT_EQ(store_->Get(artifact, 1, 100).value(), "bcdef");
+  for (int i = 0; i < 2; ++i)
+    EXPECT_TRUE(store_->Put(artifact, 3, list.substr(3)).value().complete());
+  EXPECT_EQ(store_->Get(artifact, 1, 100).value(), list.substr(1));
 }
 
 TEST_F(FileStoreTest, OtherBytesAndOtherPlacesAreRefused) {
-  Artifact artifact = Checkpoint(1, "abc");
+  Artifact artifact = Listed(1, "abc");
   for (const char* wrong : {"abd", "abcd"}) {
     ASSERT_TRUE(store_->Put(artifact, 0, "").ok());
     EXPECT_TRUE(absl::IsDataLoss(store_->Put(artifact, 0, wrong).status()));
   }
   for (std::string* name : {artifact.mutable_job_id(), artifact.mutable_name(),
-                            artifact.mutable_files(0)->mutable_name()}) {
+                            artifact.mutable_list(0)->mutable_name()}) {
     const std::string valid = std::exchange(*name, "../" + *name);
     EXPECT_TRUE(absl::IsInvalidArgument(store_->Put(artifact, 0, "").status()));
     EXPECT_TRUE(absl::IsInvalidArgument(store_->Get(artifact, 0, 1).status()));
@@ -78,14 +98,17 @@ TEST_F(FileStoreTest, OtherBytesAndOtherPlacesAreRefused) {
   EXPECT_THAT(Numbers(), ElementsAre());
 }
 
-TEST_F(FileStoreTest, OldCheckpointsMakeRoomButNeverTheNewest) {
+TEST_F(FileStoreTest, PackedCheckpointsAreReadAndReplacedButNotUploaded) {
+  EXPECT_TRUE(absl::IsInvalidArgument(store_->Put(Packed(1, "first"), 0, "").status()));
   ASSERT_TRUE(Store(1, "first").ok());
-  EXPECT_EQ(store_->Get(Checkpoint(1, "first"), 0, 2).value(), "fi");
-  for (const uint64_t number : {2, 3, 4}) ASSERT_TRUE(Store(number, std::string(10'000, 'x')).ok());
+  EXPECT_EQ(store_->Get(Packed(1, "first"), 0, 2).value(), "fi");
+  const std::string list = ListOfEmptyFile();
+  for (const uint64_t number : {2, 3, 4}) {
+    ASSERT_TRUE(store_->Put(Listed(number, list), 0, "").ok());
+    ASSERT_TRUE(store_->Put(Listed(number, list), 0, list).value().complete());
+  }
   EXPECT_THAT(Numbers(), ElementsAre(4, 3));
-  EXPECT_EQ(store_->Get(Checkpoint(1, "first"), 2, 9).value(), "rst");  // a slow download
-  EXPECT_TRUE(absl::IsResourceExhausted(Store(5, std::string(20'000, 'x'))));
-  EXPECT_THAT(Numbers(), ElementsAre(4));
+  EXPECT_EQ(store_->Get(Packed(1, "first"), 2, 9).value(), "rst");  // a slow download
 }
 
 TEST_F(FileStoreTest, FilesGoWithTheirJobButSurviveAWrongStore) {
