@@ -278,6 +278,18 @@ class NumberTables(LayoutTest):
         )
         self.assertIn("(60 samples)", self.ggctl("model", "evaluate", "m.onnx", "=t.csv", "--encoding=cp1252").stdout)
 
+    def test_predict_reads_a_directory_of_parts(self):
+        rows = [f"{i * 7 % 61}.5,{CLASSES[i % 3]}\n" for i in range(60)]
+        for part, own in enumerate((rows[:40], [], rows[40:])):
+            self.write(f"d/train/part-{part}.csv", "size,label\n" + "".join(own))
+        self.ggctl("init", "--data", "d/train", "--workers", "1")
+        self.ggctl("local", "run", "-f", "job.yaml", "--set", "model.output=m.onnx")
+        lines = self.ggctl("model", "predict", "m.onnx", "d/train").stdout.splitlines()
+        self.assertEqual(len(lines), 61)
+        self.assertIn("part-2.csv: line 2,", lines[41])
+        self.write("d/test/part-0.csv", "size\n1.5\n")
+        self.assertIn("several splits", self.ggctl("model", "predict", "m.onnx", "d", code=2).stderr)
+
     def test_a_job_that_leaves_its_columns_open_only_resumes(self):
         self.write("t.csv", "label,id,size\n" + "".join(f"{i % 3},{i * 7 % 61},{i % 3}.{i}\n" for i in range(60)))
         self.ggctl("init", "--data", "t.csv", "--workers", "1")

@@ -255,12 +255,21 @@ std::vector<SheetFile> InputFiles(const std::vector<std::string>& paths, TableKi
                                   const OpenOptions& options) {
   SheetFiles files;
   for (const std::string& path : paths) {
-    files.push_back({.path = path, .converted = kind == TableKind::kParquet});
-    const std::string directory(DirectoryOf(CanonicalPath(path)));
+    std::error_code ignored;
+    SheetFiles parts = {{.path = path}};
+    if (std::filesystem::is_directory(path, ignored)) parts = ListTableFiles(path, kind);
+    for (const SheetFile& part : parts) {
+      files.push_back({.path = part.path,
+                       .converted = kind == TableKind::kParquet,
+                       .is_shard = parts.size() > 1});
+    }
+  }
+  for (SheetFile& file : files) {
+    const std::string directory(DirectoryOf(CanonicalPath(file.path)));
     for (const absl::string_view name : absl::StrSplit(directory, '/')) {
       const std::optional<Partition> partition = PartitionNamed(name);
       if (partition && absl::c_linear_search(options.feature_names, partition->first))
-        files.back().partitions.push_back(*partition);
+        file.partitions.push_back(*partition);
     }
   }
   return files;

@@ -32,7 +32,8 @@ struct SplitFiles {
 absl::StatusOr<SplitFiles> FindSplitFiles(const DataSpec& spec, TableKind kind,
                                           const OpenOptions& options);
 
-// The files at `paths` for a model to predict, with the partitions that are among its features.
+// The files at `paths`, or in them, for a model to predict, with the partitions that are among its
+// features.
 std::vector<SheetFile> InputFiles(const std::vector<std::string>& paths, TableKind kind,
                                   const OpenOptions& options);
 

@@ -11,6 +11,7 @@
 #include "worker/data/formats/cache_file.h"
 #include "worker/data/formats/class_tree.h"
 #include "worker/data/formats/csv/csv.h"
+#include "worker/data/formats/csv/split_files.h"
 #include "worker/data/formats/data_folder.h"
 #include "worker/data/formats/found_data.h"
 #include "worker/data/formats/listing.h"
@@ -52,8 +53,26 @@ bool IsInputDirectory(const std::string& path) {
   return std::filesystem::is_directory(path, ignored);
 }
 
-absl::StatusOr<InputKind> KindOfInput(const std::string& path) {
-  if (IsInputDirectory(path)) return InputKind::kImages;
+// Images win, because a table beside them holds their labels.
+absl::StatusOr<InputKind> KindOfDirectory(const std::string& path, const OpenOptions& options) {
+  for (const TableKind kind : {TableKind::kParquet, TableKind::kCsv}) {
+    const std::vector<SheetFile> tables = ListTableFiles(path, kind);
+    if (tables.empty()) continue;
+    GG_ASSIGN_OR_RETURN(const ClassTree tree, IndexAllImages(path, options));
+    if (tree.index->size() > 0) break;
+    for (const SheetFile& table : tables) {
+      if (table.split == tables[0].split) continue;
+      return absl::InvalidArgumentError(
+          absl::StrCat(path, ": holds tables of several splits, such as ", tables[0].path, " and ",
+                       table.path, "; name the files or the directory of one"));
+    }
+    return kind == TableKind::kCsv ? InputKind::kCsv : InputKind::kParquet;
+  }
+  return InputKind::kImages;
+}
+
+absl::StatusOr<InputKind> KindOfInput(const std::string& path, const OpenOptions& options) {
+  if (IsInputDirectory(path)) return KindOfDirectory(path, options);
   GG_RETURN_IF_ERROR(DataFile::Open(path).status());
   if (HasEnding(path, {".npy", ".npz"})) return InputKind::kArray;
   if (HasEnding(path, {".parquet"})) return InputKind::kParquet;
@@ -75,9 +94,9 @@ absl::StatusOr<std::vector<std::string>> ImagesAt(const std::string& path,
     images.push_back(PathIn(path, tree.index->entry(i).name));
   absl::c_sort(images);
   if (!images.empty()) return images;
-  return absl::NotFoundError(absl::StrCat(path, ": found no images; the directory ",
+  return absl::NotFoundError(absl::StrCat(path, ": found no images or tables; the directory ",
                                           DescribeContent(path),
-                                          "; name the file of an array, or all files of a table"));
+                                          "; to read an array, name its file"));
 }
 
 absl::StatusOr<std::shared_ptr<const Dataset>> OpenImageInputs(
@@ -96,9 +115,9 @@ absl::StatusOr<std::shared_ptr<const Dataset>> OpenInputsByKind(
     const std::vector<std::string>& paths, const OpenOptions& options) {
   if (paths.empty())
     return absl::InvalidArgumentError("no input is named; name a file or directory");
-  GG_ASSIGN_OR_RETURN(const InputKind kind, KindOfInput(paths[0]));
+  GG_ASSIGN_OR_RETURN(const InputKind kind, KindOfInput(paths[0], options));
   for (const std::string& path : absl::MakeConstSpan(paths).subspan(1)) {
-    GG_ASSIGN_OR_RETURN(const InputKind other, KindOfInput(path));
+    GG_ASSIGN_OR_RETURN(const InputKind other, KindOfInput(path, options));
     if (other == kind && kind != InputKind::kArray) continue;
     return absl::InvalidArgumentError(absl::StrCat(
         paths[0], " and ", path, " cannot be read together; name images, tables, or one array"));
