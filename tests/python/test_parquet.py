@@ -142,6 +142,36 @@ def test_nan_is_missing_and_images_are_known_by_their_content(download):
     assert download.inspect()["input_shape"][1:] == [4, 4]
 
 
+def test_a_job_resumes_with_or_without_the_class_na_as_it_was_trained(download):
+    def write(third):
+        download.write("t.parquet", {"a": [0.3 * i for i in range(60)], "kind": ["EU", "SA", "EU", third] * 15})
+
+    def run(epochs, *fields):
+        sets = [f"--set={field}" for field in (f"train.epochs={epochs}", *fields)]
+        return download.ggctl("local", "run", "-f", "job.yaml", *sets)
+
+    (download.directory / "job.yaml").write_text("""\
+apiVersion: gossipgrad.dev/v1
+kind: TrainingJob
+metadata: {name: regions}
+spec:
+  model: {name: mlp, hidden: [4]}
+  data: {format: parquet, path: set/t.parquet, bad_records: skip}
+  train: {batch_size: 4}
+  workers: {min: 1, max: 1}
+""")
+    write(None)  # Release 0.6.0 read NA as this null, so its checkpoint has the same data.
+    assert run(1, "checkpoint.folder=without").returncode == 0
+    write("NA")
+    assert "set data.answer_columns: [kind]" in run(1).stderr
+    assert run(1, "checkpoint.folder=with", "data.answer_columns=[kind]").returncode == 0
+    for name, skips in ("without", True), ("with", False):
+        (saved,) = (download.directory / name).iterdir()
+        resumed = run(2, f"checkpoint.resume_from={saved}")
+        assert resumed.returncode == 0, resumed.stderr
+        assert ("15 row(s) are not used" in resumed.stdout + resumed.stderr) == skips
+
+
 def test_a_refusal_says_what_to_do(download):
     download.write("train.parquet", {"a": [1, 5], "label": [0, 1]})
     (download.directory / "bad.parquet").write_bytes(b"PAR1 no footer PAR1")

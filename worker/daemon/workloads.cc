@@ -13,6 +13,7 @@
 #include "core/spec/script_rules.h"
 #include "core/status.h"
 #include "platform/credentials.h"
+#include "worker/checkpoint/store.h"
 #include "worker/daemon/downloads.h"
 #include "worker/daemon/job_directory.h"
 #include "worker/daemon/script_setup.h"
@@ -21,6 +22,7 @@
 #include "worker/ddp/ddp_run.h"
 #include "worker/ddp/private_network.h"
 #include "worker/engine/engine.h"
+#include "worker/job/job_files.h"
 #include "worker/script/process/attached_script.h"
 #include "worker/script/script_workload.h"
 
@@ -123,17 +125,34 @@ absl::StatusOr<std::unique_ptr<Workload>> MakeScript(const ScriptHost& host,
                             std::move(process));
 }
 
+// Returns that of the job's newest checkpoint on this machine, or 0 if there is none.
+uint64_t StoredDataFingerprint(const JobSpec& spec, const std::string& job_id) {
+  const std::string own = spec.checkpoint.folder.empty() ? "" : RunDirectory(spec, job_id);
+  for (const std::string& directory : {own, spec.checkpoint.resume_from}) {
+    if (directory.empty()) continue;
+    for (const StoredCheckpoint& checkpoint : ListCheckpoints(directory)) {
+      for (const Rank replica : checkpoint.replicas) {
+        if (const auto manifest = ManifestOf(checkpoint, replica); manifest.ok())
+          return manifest->data_fingerprint;
+      }
+    }
+  }
+  return 0;
+}
+
 absl::StatusOr<std::unique_ptr<Workload>> MakeEngine(const WorkloadRequest& request) {
   const JobSpec& spec = request.spec;
   Logger& log = *request.parts.log;
   const bool resumes = request.joins || request.view > 1 || !spec.checkpoint.resume_from.empty() ||
                        !spec.checkpoint.resume_job.empty();
+  const uint64_t stored = resumes ? StoredDataFingerprint(spec, request.job_id) : 0;
   GG_ASSIGN_OR_RETURN(OpenedData data,
                       OpenData(spec.data, {.seed = spec.train.seed,
                                            .cache_dir = request.parts.cache_dir,
                                            .float_targets = spec.model.loss != ModelSpec().loss,
                                            .squared_error = spec.model.loss == "mean-squared-error",
                                            .resumes = resumes,
+                                           .stored_fingerprint = stored,
                                            .may_continue = request.may_continue}));
   GG_RETURN_IF_ERROR(RefuseLeak(spec.data, data));
   for (const DataWarning& warning : data.warnings) {

@@ -37,6 +37,9 @@ struct OpenOptions {
   // The job continues from a checkpoint, which may be of a release whose jobs went by the names of
   // columns. Such data is then read as it was, and the checkpoint's fingerprint confirms it.
   bool resumes = false;
+  uint64_t stored_fingerprint = 0;  // of that checkpoint's data; 0 if this machine does not know it
+  // Words such as NA are missing values in Parquet too, as in release 0.6.0. OpenData sets it.
+  bool na_is_missing = false;
   std::string encoding = {};  // for OpenInputs; OpenData takes that of the spec
   // Asked often during long work, and never after OpenData has returned; its error is returned.
   std::function<absl::Status()> may_continue = [] { return absl::OkStatus(); };

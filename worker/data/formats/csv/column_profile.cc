@@ -19,10 +19,10 @@ void NoteExample(int64_t line, absl::string_view cell, ColumnProfile::Example& e
 }
 
 // `above` is the column's last number.
-void ProfileCell(const SheetFile& file, int64_t line, absl::string_view cell, double& above,
+void ProfileCell(bool has_missing_words, int64_t line, absl::string_view cell, double& above,
                  ColumnProfile& profile) {
   const CellNumber number = ParseCellNumber(cell);
-  if (!number.valid() && (file.converted ? cell.empty() : IsMissingNumber(cell))) return;
+  if (!number.valid() && (has_missing_words ? IsMissingNumber(cell) : cell.empty())) return;
   NoteExample(line, cell, profile.any);
   profile.constant = profile.constant && cell.substr(0, kMaxExampleBytes) == profile.any.text;
   profile.names_splits = profile.names_splits && SplitNamed(cell) && IsStorageName(cell);
@@ -60,10 +60,11 @@ absl::StatusOr<std::vector<ColumnProfile>> ProfileColumns(const Sheet& sheet,
                                                           const OpenOptions& options) {
   std::vector<ColumnProfile> profiles(sheet.names().size());
   std::vector<double> above(profiles.size());
+  const bool has_missing_words = sheet.file().HasMissingWords(options);
   int64_t rows = 0;
   GG_RETURN_IF_ERROR(sheet.ForEachRow([&](const TableRow& row) {
     for (size_t column = 0; column < row.cells.size(); ++column)
-      ProfileCell(sheet.file(), row.line, row[column], above[column], profiles[column]);
+      ProfileCell(has_missing_words, row.line, row[column], above[column], profiles[column]);
     return rows++ % 1024 == 0 ? options.may_continue() : absl::OkStatus();
   }));
   if (rows > 0) return profiles;

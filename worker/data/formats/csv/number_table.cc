@@ -152,7 +152,7 @@ class NumberTableReader {
           sheet.Where(row.line, column) +
           ": the answer is missing (with data.task: labels, an empty cell has no label)");
     }
-    if (!sheet.file().converted && IsMissingValue(cell)) {
+    if (sheet.file().HasMissingWords(options_) && IsMissingValue(cell)) {
       return absl::InvalidArgumentError(
           absl::StrCat(sheet.Where(row.line, column), ": \"", cell,
                        "\" says that the answer is missing (if it is a class, rename it)"));

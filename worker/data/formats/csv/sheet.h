@@ -22,13 +22,16 @@ namespace gg {
 struct SheetFile {
   std::string path;
   SplitWord split = SplitWord::kTrain;
-  // A program has written the text for this file: commas, a header, and then one line a row. Only
-  // an empty cell is a missing value there.
+  // A program has written the text for this file: commas, a header, and then one line a row.
   bool converted = false;
   bool is_shard = false;  // one of several files of its split, so it may have no rows
   // Further columns, from its directories: "year=2020" gives each row the year 2020.
   std::vector<std::pair<std::string, std::string>> partitions = {};
 
+  // Whether words such as NA are missing values, and not only empty cells.
+  bool HasMissingWords(const OpenOptions& options) const {
+    return !converted || options.na_is_missing;
+  }
   // "/data/a.csv: line 7", or for a converted file "/data/a.parquet: row 5".
   std::string Where(int64_t line) const;
 };

@@ -94,12 +94,12 @@ absl::StatusOr<NumberTable> LoadTable(const DataFile& file) {
 }
 
 std::string KeyOfTable(const std::vector<SheetFile>& files, const TableRequest& request,
-                       const std::string& encoding) {
+                       const OpenOptions& options) {
   const ColumnRequest& columns = request.columns;
   std::string key =
       absl::StrCat("sheets ", columns.wants_features, columns.wants_answers, request.answer_is_text,
-                   request.empty_is_label_list, request.skip_bad_rows,
-                   static_cast<int>(columns.names), " ", encoding, "\n", columns.answer);
+                   request.empty_is_label_list, request.skip_bad_rows, options.na_is_missing,
+                   static_cast<int>(columns.names), " ", options.encoding, "\n", columns.answer);
   for (const auto* names :
        {&columns.features, &columns.known_answers, &columns.answers, &columns.ignored})
     absl::StrAppend(&key, "\n", absl::StrJoin(*names, "\t"));
@@ -173,7 +173,7 @@ absl::StatusOr<std::shared_ptr<const StoredTable>> StoreTable(std::vector<SheetF
   };
   GG_ASSIGN_OR_RETURN(const std::string version, VersionOfFiles(files));
   GG_ASSIGN_OR_RETURN(auto features,
-                      CachedFile(options, KeyOfTable(files, request, options.encoding),
+                      CachedFile(options, KeyOfTable(files, request, options),
                                  absl::StrCat(kSheetRulesVersion, version), make, usable));
   if (!table.ok()) table = LoadTable(*features);
   GG_RETURN_IF_ERROR(table.status());

@@ -449,6 +449,27 @@ absl::StatusOr<OpenedData> FindAndOpen(DataSpec spec, const OpenOptions& options
   return data;
 }
 
+// A job of release 0.6.0 names no columns, and has skipped the rows of a Parquet table whose class
+// is a word such as NA. It resumes without them. A worker that joins has no checkpoint by which to
+// tell a new job from such a one, so a new job must name its answer if that makes a difference.
+absl::StatusOr<OpenedData> OpenAsTrained(const DataSpec& spec, OpenOptions options) {
+  absl::StatusOr<OpenedData> data = FindAndOpen(spec, options);
+  if (options.guess_task || options.only_evaluates || !spec.answer_columns.empty()) return data;
+  const bool may_differ =
+      data.ok() ? data->format == "parquet" && data->fingerprint != options.stored_fingerprint
+                : options.resumes && absl::IsInvalidArgument(data.status());
+  if (!may_differ || (spec.bad_records != "skip" && options.stored_fingerprint == 0)) return data;
+  options.na_is_missing = true;
+  absl::StatusOr<OpenedData> without = FindAndOpen(spec, options);
+  if (!without.ok() || (data.ok() && without->fingerprint == data->fingerprint)) return data;
+  if (options.resumes) return without;
+  return absl::InvalidArgumentError(
+      absl::StrCat(DisplayPath(spec.path),
+                   ": has cells such as NA, which only a job that names its answer takes ",
+                   "for values; set data.answer_columns: [", FirstNames(data->answer_columns, 32),
+                   "], or store null in them to skip their rows"));
+}
+
 }  // namespace
 
 absl::StatusOr<OpenedData> OpenData(const DataSpec& spec, const OpenOptions& options) {
@@ -463,7 +484,7 @@ absl::StatusOr<OpenedData> OpenData(const DataSpec& spec, const OpenOptions& opt
   watched.encoding = spec.encoding;
   absl::StatusOr<OpenedData> data;
   try {
-    data = FindAndOpen(spec, watched);
+    data = OpenAsTrained(spec, watched);
   } catch (const std::bad_alloc&) {
     return absl::ResourceExhaustedError(absl::StrCat(
         "data of format ", spec.format,
