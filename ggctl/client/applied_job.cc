@@ -5,6 +5,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/clock.h"
+#include "core/spec/choices.h"
+#include "core/spec/keeping.h"
+#include "core/spec/schema.h"
+#include "core/spec/script_rules.h"
 #include "core/status.h"
 #include "ggctl/client/job_credentials.h"
 #include "ggctl/exit_code.h"
@@ -24,13 +28,42 @@ std::string ShortHashOf(absl::string_view text) {
   return Sha256Of(text).substr(0, kFingerprintDigits);
 }
 
+// For a spec without kAppliedLabel and credentials.
+std::string FingerprintOf(const JobSpec& spec) {
+  return ShortHashOf(JsonToText(JobFileDocument(spec)));
+}
+
+// Whether a release up to 0.6.0 would have made `earlier` from the file that gives `spec`. Those
+// releases had other defaults, and recorded fewer of the fields that a file names.
+bool IsOfSameFile(const JobSpec& earlier, const JobSpec& spec) {
+  JobSpec today = earlier;
+  // `ggctl restart` keeps the label, and changes these.
+  today.checkpoint.resume_from.clear();
+  today.checkpoint.resume_job.clear();
+  today.script.mismatch = ScriptSpec().mismatch;
+  ApplyScriptDefaults(&today);
+  ApplyKeepingDefaults(kWorkersOwnDirectory, &today);
+  for (const Field& field : Fields()) {
+    const FieldValue value = GetField(field, spec);
+    if (value != GetField(field, earlier) && value != GetField(field, today)) return false;
+  }
+  // Of the fields that matter even at their default, they recorded these.
+  const auto is_chosen_alike = [&](absl::string_view path) {
+    return IsChosen(earlier, path) == IsChosen(spec, path);
+  };
+  if (spec.runs_script() && !is_chosen_alike("spec.train.seed")) return false;
+  if (spec.exchange.tune != "auto" || spec.script.ddp) return true;
+  return std::ranges::all_of(kTunableFields, [&](absl::string_view name) {
+    return name == "algorithm" || is_chosen_alike(absl::StrCat("spec.exchange.", name));
+  });
+}
+
 // kAborted: the workers of the job to replace are still there.
 absl::StatusOr<ApplyPlan> TryToPlan(JobClient& client, JobSpec spec, const std::string& key) {
   spec.labels.erase(kAppliedLabel);
   JobSpec stored = spec;  // Everyone can read the label, and could test a guess against it.
   TakeCredentials(stored.script);
-  const std::string fingerprint =
-      ShortHashOf(key.empty() ? JsonToText(JobFileDocument(stored)) : key);
+  const std::string fingerprint = key.empty() ? FingerprintOf(stored) : ShortHashOf(key);
   ApplyPlan plan;
   plan.spec = spec;
   plan.spec.labels[kAppliedLabel] = fingerprint;
@@ -44,8 +77,11 @@ absl::StatusOr<ApplyPlan> TryToPlan(JobClient& client, JobSpec spec, const std::
   JobSpec known = FromProto(job->spec());
   const auto label = known.labels.extract(kAppliedLabel);
   TakeCredentials(known.script);  // An earlier release has stored them.
-  if ((!label.empty() && label.mapped() == fingerprint) || (key.empty() && known == stored))
-    plan.existing = *job;
+  const bool has_same_label = !label.empty() && label.mapped() == fingerprint;
+  // This release would have derived another label from those settings.
+  const bool may_be_earlier = !label.empty() && label.mapped() != FingerprintOf(known);
+  const bool has_same_settings = known == stored || (may_be_earlier && IsOfSameFile(known, stored));
+  if (has_same_label || (key.empty() && has_same_settings)) plan.existing = *job;
   if (plan.existing.has_value() || IsFinal(job->state())) return plan;
 
   const std::string conflict = absl::StrCat(

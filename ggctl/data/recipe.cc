@@ -71,6 +71,20 @@ void ExplainData(const OpenedData& data, const DataSurvey& survey, DataRecipe& r
 
 }  // namespace
 
+void KeepTrainedColumns(JobSpec& job) {
+  // As a submission, a restart does not wait long for the index of a large set.
+  constexpr absl::Duration kOpenTimeout = absl::Seconds(10);
+  if (job.runs_script() || job.data.format == "synthetic" || !job.data.answer_columns.empty() ||
+      !AbsentDataPath(job.data).empty() ||
+      !absl::IsInvalidArgument(OpenDataOfJob(job, kOpenTimeout).status())) {
+    return;
+  }
+  const absl::StatusOr<OpenedData> data = OpenDataOfJob(job, kOpenTimeout, /*has_run=*/true);
+  if (!data.ok()) return;
+  job.data.task = data->task;
+  StateColumns(*data, job);
+}
+
 absl::StatusOr<DataRecipe> ProposeRecipe(const RecipeRequest& request) {
   DataRecipe recipe;
   JobSpec& job = recipe.job = CautiousJob(request);

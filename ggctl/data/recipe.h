@@ -63,6 +63,11 @@ struct DataRecipe {
 // kInvalidArgument: more workers than samples.
 absl::StatusOr<DataRecipe> ProposeRecipe(const RecipeRequest& request);
 
+// For a stored job that starts from scratch. If it would be refused because only the names of its
+// columns have chosen them, it gets the fields that state that choice. The data must be on this
+// machine; otherwise the job stays as it is.
+void KeepTrainedColumns(JobSpec& job);
+
 }  // namespace gg
 
 #endif  // GOSSIPGRAD_GGCTL_DATA_RECIPE_H_

@@ -6,6 +6,7 @@ tests/record-release runs this file to add those of a new version.
 import contextlib
 import json
 import pathlib
+import re
 import shutil
 import signal
 import sqlite3
@@ -61,6 +62,35 @@ class Upgrade(ClusterTest):
                 self.assertIsNotNone(done["result"]["test_accuracy"])
                 points = cluster.ggctl("metrics", "done", "--metric", "loss", "-o", "csv").stdout.splitlines()
                 self.assertGreater(len(points), 1)  # of the history, below the names
+
+    def test_apply_knows_the_file_that_0_6_0_has_applied(self):
+        script = ("--name", "script", "--", "python", "train.py")
+        # That release kept nothing by default, only warned of a mismatch, and derived another label.
+        earlier = ("--no-keep", "--set", "metadata.labels.gossipgrad.dev/applied=a1b2")
+        for name, job, defaults, edit in (
+            ("small", ("-f", self.job()), (), "train.epochs=7"),
+            ("script", script, ("--set", "script.mismatch=warn"), "exchange.payload=weights"),
+        ):
+            with self.subTest(job=name), Daemons(0) as cluster:
+                cluster.environment.pop("GGCTL_NO_KEEP", None)
+                cluster.ggctl("submit", *earlier, *defaults, *job)
+                cluster.ggctl("cancel", name)
+                self.assertIn("unchanged", cluster.ggctl("apply", *job).stdout)
+                self.assertIn("submitted", cluster.ggctl("apply", "--no-keep", "--set", edit, *job).stdout)
+                cluster.ggctl("cancel", name)
+                # For a job of this release, it is a change to keep the model.
+                self.assertIn("submitted", cluster.ggctl("apply", "--set", edit, *job).stdout)
+
+    def test_a_restart_from_scratch_states_the_columns_that_names_had_chosen(self):
+        table, job = self.folder / "t.csv", self.folder / "table.yaml"
+        table.write_text("label,id,size\n" + "".join(f"{i % 3},{i * 7 % 61},{i % 3}.{i}\n" for i in range(60)))
+        job.write_text(re.sub(" data: .*", " data: {format: csv, path: t.csv}", JOB))
+        with Daemons(0) as cluster:
+            cluster.ggctl("submit", "-f", job)
+            cluster.ggctl("cancel", "small")
+            self.assertNotIn("does not say", cluster.ggctl("restart", "small", "--from-checkpoint", "none").stderr)
+            data = json.loads(cluster.ggctl("describe", "job", "small", "-o", "json").stdout)["spec"]["data"]
+            self.assertEqual((data["answer_columns"], data["ignored_columns"]), (["label"], ["id"]))
 
     def test_a_snapshot_replaces_no_open_store_and_makes_no_file_named_dash(self):
         with Daemons(0) as cluster:

@@ -19,6 +19,7 @@
 #include "ggctl/client/submission.h"
 #include "ggctl/client/transfers.h"
 #include "ggctl/commands/verb.h"
+#include "ggctl/data/recipe.h"
 #include "ggctl/exit_code.h"
 #include "ggctl/input/job_checkpoints.h"
 #include "ggctl/input/job_input.h"
@@ -190,7 +191,10 @@ std::optional<JobSpec> NewSpec(Session& session, const v1::Job& job, const Begin
   for (const std::string& set : options.sets)
     input.overrides.push_back({set, absl::StrCat("--set ", set)});
   for (Override& override_ : more) input.overrides.push_back(std::move(override_));
-  input.more_checks = [](JobSpec& changed) { return CheckOnThisMachine(JobPlace(), changed); };
+  input.more_checks = [&](JobSpec& changed) {
+    if (beginning.folder.empty() && changed.data == spec.data) KeepTrainedColumns(changed);
+    return CheckOnThisMachine(JobPlace(), changed);
+  };
   return CheckJob(session, input.name, ParseJobFile(input), code);
 }
 
