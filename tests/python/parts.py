@@ -5,7 +5,7 @@ from fnmatch import fnmatch
 
 # The modules of each long part that has its own. The other long tests are in `scripts`, or in `gpu-scripts`.
 LONG_PARTS = {
-    "frameworks": ("frameworks", "one_world", "recorded", "grace"),
+    "frameworks": ("frameworks", "adapter_shares", "one_world", "recorded", "grace"),
     "trainers": ("fine_tunings", "sharded_trainer", "trainer_*"),
     "script-faults": ("cluster_long",),
     "stops": ("stops",),
@@ -15,7 +15,7 @@ LONG_PARTS = {
 }
 # The modules that `scripts/test-directory python` runs: those that need no daemon, and two with real jobs.
 PACKAGE_MODULES = (
-    *("bits", "codec", "gathers", "guesses", "loader", "loops", "no_wait", "onnx", "optim", "process", "quality"),
+    *("bits", "codec", "gathers", "guesses", "loader", "loops", "onnx", "optim", "pacing", "process", "quality"),
     *("schedule", "self_test", "skipped_steps", "state", "training", "traits", "untracked", "versions"),
     *("cluster", "frameworks"),
 )

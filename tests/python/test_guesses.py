@@ -7,10 +7,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import torch
-from fake_worker import Group, NoWaitWorker, Worker, together
+from fake_worker import Group, Worker, together
 from test_loader import ahead
 from test_loader import join as join_to_train
-from test_no_wait import HALF_PACE, Linear
+from test_pacing import Linear, changing
 from torch.optim import lr_scheduler
 
 import gossipgrad
@@ -219,6 +219,9 @@ def test_who_asks_for_the_length_decides_unless_the_script_does(caller, cap_at_l
         assert [length(loader) and len([None for _ in loader]) for _ in job.epochs()] == batches
 
 
+STEPS_WITH_A_JOIN = 12 + 108 // 2  # Of 120 that were planned.
+
+
 class Detached(Linear):
     """It holds no optimizer, and sums something up as a meter does."""
 
@@ -233,26 +236,26 @@ class Detached(Linear):
     ("make", "pace", "count"),
     [
         (Linear, None, 120),
-        (Linear, False, len(HALF_PACE)),
-        (Detached, None, len(HALF_PACE)),
+        (Linear, False, STEPS_WITH_A_JOIN),
+        (Detached, None, STEPS_WITH_A_JOIN),
         (Detached, True, 120),
         (lambda optimizer: lr_scheduler.StepLR(optimizer, 5), None, 120),
-        (lambda optimizer: lr_scheduler.StepLR(optimizer, 5), False, len(HALF_PACE)),
+        (lambda optimizer: lr_scheduler.StepLR(optimizer, 5), False, STEPS_WITH_A_JOIN),
     ],
 )
 def test_pace_says_what_is_a_schedule(make, pace, count, recwarn):
-    with NoWaitWorker(HALF_PACE, locked=12, size=2) as worker:
+    with changing("join", 12) as worker:
         job, _, optimizer = join(worker)
         job.track(schedule := make(optimizer), pace=pace)
-        for _ in job.loader(range(240)):
+        for _ in job.loader(range(120)):
             optimizer.step()
             schedule.step()
     assert (vars(schedule).get("count") or schedule.last_epoch, len(recwarn)) == (count, 0)
 
 
-@pytest.mark.parametrize(("pace", "count"), [(None, 120), (False, len(HALF_PACE))])
+@pytest.mark.parametrize(("pace", "count"), [(None, 120), (False, STEPS_WITH_A_JOIN)])
 def test_an_adapters_pace_applies_to_its_schedulers(monkeypatch, pace, count):
-    with NoWaitWorker(HALF_PACE, locked=12) as worker:
+    with changing("join", 12) as worker:
         monkeypatch.setattr(member.world, "session", Session(SocketLink(worker.script_socket)), raising=False)
         adapter, model = member.Member(pace, {}), torch.nn.Linear(1, 1)
         schedule = Linear(optimizer := torch.optim.SGD(model.parameters()))

@@ -5,8 +5,8 @@ from collections.abc import Container
 
 import pytest
 import torch
-from fake_worker import NoWaitWorker, Worker
-from test_no_wait import DOUBLE_PACE, HALF_PACE
+from fake_worker import Worker
+from test_pacing import CHANGES, changing
 
 
 def advances(
@@ -18,7 +18,7 @@ def advances(
         optimizer = torch.optim.SGD(model.parameters(), 1.0)
         job = worker.join(model, optimizer)
         job.track(schedule := torch.optim.lr_scheduler.ExponentialLR(optimizer, 0.99), pace=pace)
-        for count, _ in enumerate(job.loader(range(120)), 1):
+        for count, _ in enumerate(job.loader(range(120 * worker.size)), 1):
             if count in skipped or count % every:
                 continue
             optimizer.step()
@@ -36,9 +36,9 @@ def test_a_skipped_update_counts_once_with_accumulation_by_hand() -> None:
     assert advances(Worker(), (21, 40, 60, 64), every=4) == 30
 
 
-@pytest.mark.parametrize("positions", [HALF_PACE, DOUBLE_PACE], ids=["slow", "fast"])
-def test_skipped_steps_advance_it_without_lock_step(positions: list[int]) -> None:
-    assert advances(NoWaitWorker(positions, locked=12), (20, 21, 30, 41)) == 120
+@pytest.mark.parametrize("change", CHANGES)
+def test_skipped_steps_advance_it_after_a_change_of_members(change: str) -> None:
+    assert advances(changing(change, 12), (20, 21, 30, 41)) == 120
 
 
 def test_a_schedule_that_rests_or_is_not_paced_stays() -> None:

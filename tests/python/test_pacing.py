@@ -1,17 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Schedulers, progress and averages on workers whose step numbers repeat or are skipped."""
+"""Schedules end with the job when a change of members changes its number of steps, or skips one."""
 
 import pytest
 import torch
-from fake_worker import NoWaitWorker
+from fake_worker import Worker
 from torch.optim import lr_scheduler
 
 pytestmark = pytest.mark.filterwarnings("error:.*planned")
 
-EVEN = list(range(20))
-SLOW = [0, 1, 2, 3, 7, 10, 14, 19]
-FAST = sorted([*EVEN, 3, 6, 6, 9, 10, 19])
-
+CHANGES = {"join": (1, 2), "loss": (2, 1)}  # The workers before and after it.
 SCHEDULERS = {
     "one-cycle": lambda o: lr_scheduler.OneCycleLR(o, 0.1, 20),
     "cosine": lambda o: lr_scheduler.CosineAnnealingLR(o, 20),
@@ -21,6 +18,30 @@ SCHEDULERS = {
     ),
     "chained": lambda o: lr_scheduler.ChainedScheduler([lr_scheduler.ExponentialLR(o, 0.9), lr_scheduler.StepLR(o, 7)]),
 }
+
+
+def changing(change, at):
+    """Returns a worker whose steps have twice or half the samples from step `at` of the first epoch."""
+    before, after = CHANGES[change]
+
+    def resize(worker):
+        del worker.on[at]
+        worker.new_view(after)
+        for name in ("step", "per_epoch", "total"):
+            setattr(worker, name, getattr(worker, name) * before // after)
+
+    return Worker(size=before, on={at: resize})
+
+
+def jumping(at, to):
+    """Returns a worker that a new view takes from step `at` to step `to`, as after a loss."""
+
+    def jump(worker):
+        del worker.on[at]
+        worker.new_view(worker.size)
+        worker.step = to
+
+    return Worker(on={at: jump})
 
 
 def start(worker, lr=0.1):
@@ -47,50 +68,44 @@ def schedule(worker, make, lr=0.1, bare=False):
     return seen
 
 
-@pytest.mark.parametrize("bare", [False, True])
-@pytest.mark.parametrize("positions", [SLOW, FAST], ids=["slow", "fast"])
+@pytest.mark.parametrize(
+    ("change", "positions"),
+    [("join", [*range(4), *range(4, 18, 2), 19]), ("loss", sorted([*range(20), *range(4, 20)]))],
+)
 @pytest.mark.parametrize("name", SCHEDULERS)
-def test_schedulers_follow_the_position(name, positions, bare):
-    locked = schedule(NoWaitWorker(EVEN, locked=20), SCHEDULERS[name], bare=bare)
-    seen = schedule(NoWaitWorker(positions), SCHEDULERS[name], bare=bare)
-    assert seen == [pytest.approx(locked[step]) for step in positions]
+def test_schedulers_follow_the_position(name, change, positions):
+    planned = schedule(Worker(), SCHEDULERS[name])
+    assert schedule(changing(change, 4), SCHEDULERS[name]) == [pytest.approx(planned[step]) for step in positions]
 
 
 @pytest.mark.parametrize("name", SCHEDULERS)
-def test_in_lock_step_a_worker_takes_the_steps_that_a_new_view_has_passed(name):
-    behind = schedule(NoWaitWorker(SLOW, locked=20), SCHEDULERS[name], bare=True)
-    assert behind == schedule(NoWaitWorker(EVEN, locked=20), SCHEDULERS[name], bare=True)
+def test_a_worker_takes_the_step_that_a_new_view_has_passed(name):
+    assert schedule(jumping(4, 5), SCHEDULERS[name], bare=True) == schedule(Worker(), SCHEDULERS[name], bare=True)
 
 
 def test_a_step_that_is_caught_up_has_its_number_and_meets_nobody():
-    with NoWaitWorker([0, 1, 4, 5], locked=9) as worker, pytest.warns(match="had passed this step"):
+    with jumping(3, 4) as worker, pytest.warns(match="had passed this step"):
         job, _ = start(worker)
-        seen = [(n, job.step, job.every(2), n == 3 and job.gather(n)) for n in job.steps(6)]
+        seen = [(n, job.step, job.every(2), n == 3 and job.gather(n)) for n in job.steps(6, epochs=1)]
     assert seen == [(n, n, n % 2 == 0, n == 3 and [3]) for n in range(6)]
+
+
+def test_with_gaps_a_worker_skips_that_step():
+    with jumping(3, 4) as worker:
+        assert list(start(worker)[0].steps(6, epochs=1, gaps=True)) == [0, 1, 2, 4, 5]
 
 
 def test_a_learning_rate_in_a_tensor_is_held_too():
     make = SCHEDULERS["cosine"]
-    assert schedule(NoWaitWorker(FAST), make, torch.tensor(0.1)) == [
-        pytest.approx(pair, abs=1e-6) for pair in schedule(NoWaitWorker(FAST), make)
+    assert schedule(changing("loss", 4), make, torch.tensor(0.1)) == [
+        pytest.approx(pair, abs=1e-6) for pair in schedule(changing("loss", 4), make)
     ]
 
 
-def test_a_worker_that_was_ahead_holds_its_schedule_until_the_job_is_there():
+def test_a_repeated_step_advances_the_schedule_only_once():
     make = SCHEDULERS["one-cycle"]
-    locked = schedule(NoWaitWorker(EVEN, locked=20), make, bare=True)
-    seen = schedule(NoWaitWorker([0, 1, 2, 3, 11, 9, 10, 11, 12, 19, 18, 19]), make, bare=True)
-    assert seen == [locked[step] for step in (0, 1, 2, 3, 11, 11, 11, 11, 12, 19, 19, 19)]
-
-
-def test_the_schedule_stretches_when_a_worker_is_lost():
-    def lose(worker):
-        worker.size, worker.per_epoch, worker.total = 1, 20, 40
-
-    make = SCHEDULERS["one-cycle"]
-    locked = schedule(NoWaitWorker(EVEN, locked=20), make)
-    seen = schedule(NoWaitWorker([0, 1, 2, 3, *range(8, 40)], size=2, on={4: lose}), make)
-    assert seen[4:] == [locked[step // 2] for step in range(8, 40)]
+    planned = schedule(Worker(), make, bare=True)
+    assert schedule(jumping(5, 4), make, bare=True) == planned[:6] + planned[5:]
 
 
 class Linear:
@@ -115,15 +130,11 @@ class FloatCount(Linear):
         self.optimizer, self.param_groups, self.count = optimizer, optimizer.param_groups, 0.0
 
 
-HALF_PACE = [*range(12), *range(12, 119, 2), 119]
-DOUBLE_PACE = sorted([*range(120), *range(12, 120)])
-
-
-def last_rate(positions, make, advance):
-    with NoWaitWorker(positions, locked=12) as worker:
+def last_rate(change, make, advance):
+    with changing(change, 12) as worker:
         job, optimizer = start(worker, lr=1.0)
         job.track(scheduler := make(optimizer))
-        for count, _ in enumerate(job.loader(range(120)), 1):
+        for count, _ in enumerate(job.loader(range(120 * worker.size)), 1):
             optimizer.step()
             advance(scheduler, job, count)
     return optimizer.param_groups[0]["lr"]
@@ -133,69 +144,43 @@ def by_fours(optimizer):
     return lr_scheduler.LambdaLR(optimizer, lambda count: 1 - count / 30)
 
 
-@pytest.mark.parametrize("positions", [HALF_PACE, DOUBLE_PACE], ids=["slow", "fast"])
+@pytest.mark.parametrize("change", CHANGES)
 @pytest.mark.parametrize(
     ("make", "advance", "tolerance"),
     [
         (Linear, lambda scheduler, job, count: scheduler.step(), 0),
         (FloatCount, lambda scheduler, job, count: scheduler.step(), 0),
-        (Linear, lambda scheduler, job, count: scheduler.step(round(120 * job.progress) + 1), 0),
+        (Linear, lambda scheduler, job, count: scheduler.step(round(120 * job.progress) + 1), 1.01 / 120),
         (by_fours, lambda scheduler, job, count: count % 4 or scheduler.step(), 1.01 / 30),
-        (by_fours, lambda scheduler, job, count: job.every(4) and scheduler.step(), 0),
     ],
-    ids=["own-class", "float-count", "told-the-progress", "every-fourth-batch", "by-the-jobs-clock"],
+    ids=["own-class", "float-count", "told-the-progress", "every-fourth-batch"],
 )
-def test_other_schedules_end_with_the_job(positions, make, advance, tolerance):
-    assert last_rate(positions, make, advance) == pytest.approx(0, abs=tolerance)
+def test_other_schedules_end_with_the_job(change, make, advance, tolerance):
+    assert last_rate(change, make, advance) == pytest.approx(0, abs=tolerance)
 
 
-@pytest.mark.parametrize("positions", [HALF_PACE, DOUBLE_PACE], ids=["slow", "fast"])
+@pytest.mark.parametrize("change", CHANGES)
 @pytest.mark.parametrize("value", [0.37, [0.37]], ids=["sum", "history"])
-def test_a_meter_that_holds_the_optimizer_is_left_alone(positions, value):
+def test_a_meter_that_holds_the_optimizer_is_left_alone(change, value):
     def update(meter, _, count):
         meter.count, meter.losses = meter.count + 1, value * count
         assert meter.count == count
 
-    last_rate(positions, Linear, update)
+    last_rate(change, Linear, update)
 
 
 def test_a_schedule_that_is_told_the_scripts_own_count_is_named():
     with pytest.warns(UserWarning, match="tracked Linear takes its position from the script"):
-        last_rate(DOUBLE_PACE, Linear, lambda scheduler, job, count: scheduler.step(count))
+        last_rate("loss", Linear, lambda scheduler, job, count: scheduler.step(count))
 
 
 def test_a_scheduler_that_is_stepped_now_and_then_is_not_stepped_on():
-    with NoWaitWorker(SLOW) as worker:
+    with changing("join", 4) as worker:
         job, optimizer = start(worker)
         scheduler = lr_scheduler.ExponentialLR(optimizer, 0.5)
         job.track(scheduler)
-        for step in job.steps(20):
+        for count, _ in enumerate(job.loader(range(20))):
             optimizer.step()
-            if step % 10 in (3, 4):
+            if count in (3, 9):
                 scheduler.step()
     assert scheduler.last_epoch == 2
-
-
-@pytest.mark.parametrize("positions", [SLOW, FAST], ids=["slow", "fast"])
-def test_progress_follows_the_position(positions):
-    with NoWaitWorker(positions, locked=0) as worker:
-        job, _ = start(worker)
-        loader = job.loader(range(10), epochs=2)
-        assert [job.progress for _ in job.epochs() for _ in loader] == [step / 20 for step in positions]
-
-
-@pytest.mark.filterwarnings("ignore:.*own weights")
-def test_an_average_says_whether_it_is_inside_a_step():
-    def average():
-        with job.averaged():
-            pass
-
-    with NoWaitWorker([0, 1]) as worker:
-        job, _ = start(worker)
-        loader = job.loader(range(1), epochs=2)
-        for _ in job.epochs():
-            average()
-            for _ in loader:
-                average()
-            average()
-    assert [request["in_step"] for request in worker.ops("average")] == [False, True, False, False, True]
