@@ -29,9 +29,9 @@ std::atomic<bool> fail_points_armed = false;
 
 namespace {
 
-constexpr absl::string_view kNames[] = {"batch",        "clock",      "evaluate",
-                                        "file.sync",    "file.write", "message.check",
-                                        "message.read", "step",       "store.commit"};
+constexpr absl::string_view kNames[] = {"batch",      "clock",         "evaluate",     "file.sync",
+                                        "file.write", "message.check", "message.read", "sample",
+                                        "step",       "store.commit"};
 
 struct Failure {
   double share = 1;  // of the times that the place is come by
@@ -144,14 +144,14 @@ absl::Status ArmFailPoints(absl::string_view text) {
   return absl::OkStatus();
 }
 
-absl::Status internal::FailArmed(FailPoint point) {
+absl::Status internal::FailArmed(FailPoint point, int64_t sleeps) {
   const std::optional<Failure> failure = Draw(point);
   if (!failure.has_value()) return absl::OkStatus();
   if (failure->sleep > absl::ZeroDuration()) {
     Monitor nobody;
     MutexLock lock(&nobody.mu);
     RealClock().Await(
-        nobody, [] { return false; }, RealClock().Now() + failure->sleep);
+        nobody, [] { return false; }, RealClock().Now() + sleeps * failure->sleep);
   }
   if (failure->code == absl::StatusCode::kOk) return absl::OkStatus();
   return absl::Status(failure->code, absl::StrCat("fail point ", kNames[PlaceOf(point)]));

@@ -13,6 +13,7 @@
 #define GOSSIPGRAD_CORE_FAIL_POINTS_H_
 
 #include <atomic>
+#include <cstdint>
 
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
@@ -29,6 +30,7 @@ enum class FailPoint {
   kFileWrite,     // file.write: likewise
   kMessageCheck,  // message.check: a part of a message; with `return` it counts as damaged
   kMessageRead,   // message.read: likewise; what its sender sends after it waits as well
+  kSample,        // sample: like `step`, but a `sleep` is for each sample of the batch
   kStep,          // step: of training, while it computes
   kStoreCommit,   // store.commit: of the coordinator's decisions
 };
@@ -38,13 +40,13 @@ absl::Status ArmFailPoints(absl::string_view text);
 
 namespace internal {
 extern std::atomic<bool> fail_points_armed;
-absl::Status FailArmed(FailPoint point);
+absl::Status FailArmed(FailPoint point, int64_t sleeps);
 }  // namespace internal
 
-// The place itself: sleeps, or returns an error that names it, as it was armed to.
-inline absl::Status FailAt(FailPoint point) {
+// The place itself: sleeps so many times, or returns an error that names it, as it was armed to.
+inline absl::Status FailAt(FailPoint point, int64_t sleeps = 1) {
   if (!internal::fail_points_armed.load(std::memory_order_relaxed)) return absl::OkStatus();
-  return internal::FailArmed(point);
+  return internal::FailArmed(point, sleeps);
 }
 
 // How far a clock is to be off.

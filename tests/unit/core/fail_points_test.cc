@@ -44,6 +44,7 @@ TEST_F(FailPoints, EveryPlaceHasItsName) {
       {FailPoint::kFileWrite, "file.write"},
       {FailPoint::kMessageCheck, "message.check"},
       {FailPoint::kMessageRead, "message.read"},
+      {FailPoint::kSample, "sample"},
       {FailPoint::kStep, "step"},
       {FailPoint::kStoreCommit, "store.commit"}};
   for (const auto& [point, name] : places) {
