@@ -50,6 +50,9 @@ struct KernelRequest {
   // Of random numbers: dropout draws from the stream (seed, random_stream, step).
   uint64_t seed = 0;
   std::string random_stream = {};
+  // A running job waits for this kernel, which the device has made before for another batch size.
+  // The autotuner then times only what it cannot choose otherwise.
+  bool is_urgent = false;
 };
 
 // What it is. All memory is aligned to 64 bytes, except the Flats of KernelMemory: to a float only.

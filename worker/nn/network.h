@@ -67,6 +67,13 @@ class Network {
   // Where the passes are enqueued: what reads gradients or changes weights runs there, or waits for an event of it.
   virtual Stream& stream() = 0;
   virtual int64_t batch_size() const = 0;
+  // NetworkOptions::batch_size, of which Evaluate takes its slices whatever the training batch is.
+  virtual int64_t full_batch_size() const { return batch_size(); }
+  // Plans the training passes for another number of samples, between two steps and without
+  // stand-ins (TrainWith). The arena and the stream stay. After an error nothing has changed.
+  virtual absl::Status SetBatchSize(int64_t /*samples*/) {
+    return absl::UnimplementedError("this model has a fixed batch size");
+  }
   // Of the forward pass of one sample, as the ops of its graph count them; 0 where it has no graph.
   virtual int64_t MultiplyAdds() const { return 0; }
 

@@ -302,8 +302,8 @@ PreparedKernel PrepareIn(Format format, const Environment& env, const Request& r
   // The passes do not see the layout that the input comes in.
   KernelRequest named = request.kernel;
   named.inputs[0].layout = nullptr;
-  const std::string key = absl::StrCat(KeyOf(named), " in format ", static_cast<int>(format),
-                                       builder.has_direct_gemm() ? " as rows" : "");
+  const ChoiceKey key = KeyOf(named).With(absl::StrCat(
+      " in format ", static_cast<int>(format), builder.has_direct_gemm() ? " as rows" : ""));
   GG_ASSIGN_OR_RETURN(const Ways ways,
                       FastestWays(env, key, request, kWayCount,
                                   [&](const Ways& some) { return builder.Build(some); }));
@@ -331,11 +331,11 @@ PreparedKernel PrepareExactly(const Environment& env, const Request& request,
   GG_ASSIGN_OR_RETURN(const size_t best, env.choices.Fastest(env.context, KeyOf(request.kernel),
                                                              request, Part(), makers));
   PreparedKernel kernel = makers[best]();
-  if (kernel.ok()) {
+  if (kernel.ok() && !request.kernel.is_urgent) {
     // Who gives it the layout that it wants gets the same kernel.
     KernelRequest again = request.kernel;
     again.inputs = (*kernel)->traits().inputs;
-    env.choices.Remember(KeyOf(again), best);
+    env.choices.Remember(KeyOf(again).exact, best);
   }
   return kernel;
 }

@@ -55,26 +55,29 @@ class PlannedNetwork : public Network {
   PlannedNetwork(Device& device, model::Graph graph, const NetworkOptions& options)
       : device_(device),
         graph_(std::move(graph)),
-        batch_(options.batch_size),
+        full_batch_(options.batch_size),
+        batch_(full_batch_),
+        seed_(options.seed),
+        rank_(options.rank),
         classes_(static_cast<size_t>(options.classes)),
         precision_(options.precision),
         input_floats_(static_cast<size_t>(model::Elements(graph_.input_shape))) {}
 
-  absl::Status Prepare(const NetworkOptions& options, Sharing sharing) {
+  absl::Status Prepare(Sharing sharing) {
     GG_ASSIGN_OR_RETURN(stream_, device_.MakeStream());
     if (sharing == Sharing::kPlanned && device_.compute_threads() > 1) sharing = Sharing::kAlike;
+    sharing_ = sharing;
     replay_.emplace(*stream_, device_.captures_steps());
-    GG_RETURN_IF_ERROR(Plan(options, /*training=*/true, sharing, training_));
-    GG_RETURN_IF_ERROR(Plan(options, /*training=*/false, sharing, inference_));
+    GG_ASSIGN_OR_RETURN(training_, Plan(/*training=*/true, batch_));
+    GG_ASSIGN_OR_RETURN(inference_, Plan(/*training=*/false, batch_));
     GG_ASSIGN_OR_RETURN(multiply_adds_, MultiplyAddsOfASample(graph_, batch_));
-    GG_ASSIGN_OR_RETURN(parameters_, MakeParameters(device_, *stream_, graph_, options.seed));
+    GG_ASSIGN_OR_RETURN(parameters_, MakeParameters(device_, *stream_, graph_, seed_));
     GG_ASSIGN_OR_RETURN(
         memory_, device_.Allocate(std::max(training_.memory.bytes, inference_.memory.bytes)));
-    for (Planned* planned : {&training_, &inference_}) {
-      planned->bound = Bind(planned->program, planned->backward, planned->memory, parameters_,
-                            static_cast<std::byte*>(memory_->data()));
+    if (replay_->on()) {
+      GG_ASSIGN_OR_RETURN(step_on_device_, device_.Allocate(sizeof(step_)));
     }
-    if (replay_->on()) GG_RETURN_IF_ERROR(PutStepOnDevice());
+    BindPrograms();
     FindUntrained();
     // The arena has them now, and they may be as large.
     for (model::Parameter& parameter : graph_.parameters) parameter.values = nullptr;
@@ -85,7 +88,24 @@ class PlannedNetwork : public Network {
   ParamArena& arena() override { return *parameters_.arena; }
   Stream& stream() override { return *stream_; }
   int64_t batch_size() const override { return batch_; }
+  int64_t full_batch_size() const override { return full_batch_; }
   int64_t MultiplyAdds() const override { return multiply_adds_; }
+
+  absl::Status SetBatchSize(int64_t samples) override {
+    if (samples == batch_) return absl::OkStatus();
+    GG_RETURN_IF_ERROR(stream_->Synchronize());
+    GG_ASSIGN_OR_RETURN(Planned training, Plan(/*training=*/true, samples));
+    if (training.memory.bytes > memory_->bytes()) {
+      GG_ASSIGN_OR_RETURN(memory_, device_.Allocate(training.memory.bytes));
+    }
+    replay_.emplace(*stream_, device_.captures_steps());  // It has recorded the old kernels.
+    stand_ins_.clear();
+    training_ = std::move(training);
+    batch_ = samples;
+    ready_for_backward_ = false;
+    BindPrograms();
+    return absl::OkStatus();
+  }
 
   absl::StatusOr<LossResult> Forward(uint64_t step, ConstFlat x, Targets targets,
                                      BlockNeeded needed) override {
@@ -181,7 +201,7 @@ class PlannedNetwork : public Network {
     for (BoundCall& call : inference_.bound.forward) {
       GG_RETURN_IF_ERROR(Annotate(call.kernel->Load(*stream_, call.memory), call.name));
     }
-    const auto batch = static_cast<size_t>(batch_);
+    const auto batch = static_cast<size_t>(full_batch_);
     LossResult total;
     for (size_t at = 0; at < labels.size(); at += batch) {
       const size_t count = std::min(labels.size() - at, batch);
@@ -229,20 +249,33 @@ class PlannedNetwork : public Network {
   }
 
  private:
-  absl::Status Plan(const NetworkOptions& options, bool training, Sharing sharing,
-                    Planned& planned) {
+  absl::StatusOr<Planned> Plan(bool training, int64_t batch) {
+    Planned planned = {};
     GG_ASSIGN_OR_RETURN(planned.program, MakeProgram(device_, graph_,
                                                      {.training = training,
-                                                      .precision = options.precision,
-                                                      .batch = options.batch_size,
-                                                      .classes = options.classes,
-                                                      .seed = options.seed,
-                                                      .rank = options.rank}));
+                                                      .precision = precision_,
+                                                      .batch = batch,
+                                                      .classes = static_cast<int64_t>(classes_),
+                                                      .seed = seed_,
+                                                      .rank = rank_,
+                                                      .is_urgent = batch != full_batch_}));
     if (training) {
       GG_ASSIGN_OR_RETURN(planned.backward, OrderBackward(device_, planned.program));
     }
-    planned.memory = PlanMemory(planned.program, planned.backward, sharing);
-    return absl::OkStatus();
+    planned.memory = PlanMemory(planned.program, planned.backward, sharing_);
+    return planned;
+  }
+
+  void BindPrograms() {
+    for (Planned* planned : {&training_, &inference_}) {
+      planned->bound = Bind(planned->program, planned->backward, planned->memory, parameters_,
+                            static_cast<std::byte*>(memory_->data()));
+    }
+    if (step_on_device_ == nullptr) return;
+    // What is captured keeps its arguments: the one that changes is read from the device.
+    const auto* const at = static_cast<const uint64_t*>(step_on_device_->data());
+    for (BoundCall& call : training_.bound.forward) call.memory.step_at = at;
+    for (BoundStep& step : training_.bound.backward) step.call.memory.step_at = at;
   }
 
   absl::Status RunForward(absl::Span<BoundCall> calls) {
@@ -264,15 +297,6 @@ class PlannedNetwork : public Network {
         GG_RETURN_IF_ERROR(Annotate(device_.Axpby(*stream_, 1, sum.from, 1, sum.to), call.name));
       }
     }
-    return absl::OkStatus();
-  }
-
-  // What is captured keeps its arguments: the one that changes is read from there.
-  absl::Status PutStepOnDevice() {
-    GG_ASSIGN_OR_RETURN(step_on_device_, device_.Allocate(sizeof(step_)));
-    const auto* const at = static_cast<const uint64_t*>(step_on_device_->data());
-    for (BoundCall& call : training_.bound.forward) call.memory.step_at = at;
-    for (BoundStep& step : training_.bound.backward) step.call.memory.step_at = at;
     return absl::OkStatus();
   }
 
@@ -358,12 +382,16 @@ class PlannedNetwork : public Network {
   }
 
   Device& device_;
-  model::Graph graph_;  // without values; the kernels refer to its ops
-  const int64_t batch_;
+  model::Graph graph_;        // without values; the kernels refer to its ops
+  const int64_t full_batch_;  // of inference_
+  int64_t batch_;             // of training_
+  const uint64_t seed_;
+  const Rank rank_;
   const size_t classes_;
   const DataType precision_;
   const size_t input_floats_;  // of one sample
   std::unique_ptr<Stream> stream_;
+  Sharing sharing_ = Sharing::kPlanned;
   Planned training_, inference_;
   Parameters parameters_;
   std::unique_ptr<Buffer> memory_;
@@ -387,7 +415,7 @@ absl::StatusOr<std::unique_ptr<Network>> MakePlannedNetwork(Device& device,
   const InputShape& in = options.input;
   GG_RETURN_IF_ERROR(model::CheckSample(graph, {in.channels, in.height, in.width}));
   auto network = std::make_unique<plan::PlannedNetwork>(device, graph, options);
-  GG_RETURN_IF_ERROR(network->Prepare(options, sharing));
+  GG_RETURN_IF_ERROR(network->Prepare(sharing));
   return network;
 }
 

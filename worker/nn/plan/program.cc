@@ -62,6 +62,7 @@ class Lowering {
     request.precision = options_.precision;
     request.training = options_.training;
     request.seed = options_.seed;
+    request.is_urgent = options_.is_urgent;
     std::vector<model::ValueId> inputs = node.inputs;
     if (unit.addition != kNoNode) {
       request.adds_input = true;

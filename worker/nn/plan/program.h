@@ -70,7 +70,8 @@ struct ProgramOptions {
   int64_t batch = 1;
   int64_t classes = 10;
   uint64_t seed = 0;
-  Rank rank = 0;  // separates the random streams of the ranks
+  Rank rank = 0;           // separates the random streams of the ranks
+  bool is_urgent = false;  // as in KernelRequest
 };
 
 // kInvalidArgument: the graph is not sound, a head does not give a value for each class, or a kernel refuses its inputs.

@@ -156,7 +156,8 @@ class ConvolutionKernel final : public CudaKernel {
 
 MadeKernel MakeConvolution(const CudaRequest& made_from) {
   const Geometry geometry(made_from, As<model::Convolution>(made_from).options);
-  auto tuned = made_from.tuner.Tune(made_from.preparation, geometry.shape);
+  auto tuned =
+      made_from.tuner.Tune(made_from.preparation, geometry.shape, made_from.request.is_urgent);
   if (!tuned.ok()) return Annotate(tuned.status(), "convolution");
   return std::make_unique<ConvolutionKernel>(made_from, geometry, *std::move(tuned));
 }

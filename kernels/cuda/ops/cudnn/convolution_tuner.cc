@@ -77,7 +77,8 @@ class AlgorithmSearch {
         tuned_(tuned) {}
 
   // `file` may be null.
-  absl::StatusOr<ConvolutionAlgorithm> Run(ChoiceFile* file, const std::string& key) {
+  absl::StatusOr<ConvolutionAlgorithm> Run(ChoiceFile* file, const std::string& key,
+                                           bool is_urgent) {
     GG_RETURN_IF_ERROR(ListCandidates());
     const auto preferred = std::stable_partition(
         candidates_.begin(), candidates_.end(),
@@ -86,7 +87,7 @@ class AlgorithmSearch {
       return a.workspace_bytes < b.workspace_bytes;
     });
     const auto count = static_cast<size_t>(preferred - candidates_.begin());
-    if (choices_.deterministic || count == 1) return FirstAccepted();
+    if (choices_.deterministic || is_urgent || count == 1) return FirstAccepted();
 
     // Workers that start together take turns, and all use what the first one has found.
     const bool locked =
@@ -345,7 +346,8 @@ ConvolutionTuner::ConvolutionTuner(std::shared_ptr<const Libraries> libraries, C
 }
 
 absl::StatusOr<TunedConvolution> ConvolutionTuner::Tune(CudaStream& stream,
-                                                        const ConvolutionShape& shape) {
+                                                        const ConvolutionShape& shape,
+                                                        bool is_urgent) {
   GG_ASSIGN_OR_RETURN(TunedConvolution tuned, DescribeOperands(libraries_->cudnn, shape));
   const bool tf32 = choices_.tf32 && shape.type == DataType::kFloat32;
   const std::string text = absl::StrCat(
@@ -361,13 +363,16 @@ absl::StatusOr<TunedConvolution> ConvolutionTuner::Tune(CudaStream& stream,
       continue;
     }
     const std::string key = absl::StrCat(kPassNames[pass], " of ", text);
-    if (!known_.contains(key)) {
-      auto found =
-          AlgorithmSearch(*libraries_, choices_, stream, shape, pass, tuned).Run(file_.get(), key);
+    ConvolutionAlgorithm& algorithm = tuned.algorithms[pass];
+    if (const auto known = known_.find(key); known != known_.end()) {
+      algorithm = known->second;
+    } else {
+      auto found = AlgorithmSearch(*libraries_, choices_, stream, shape, pass, tuned)
+                       .Run(file_.get(), key, is_urgent);
       if (!found.ok()) return Annotate(found.status(), key);
-      known_[key] = *std::move(found);
+      algorithm = *std::move(found);
+      if (!is_urgent) known_[key] = algorithm;
     }
-    const ConvolutionAlgorithm& algorithm = tuned.algorithms[pass] = known_[key];
     ids.push_back(absl::StrCat(algorithm.id));
     if (shape.channels_last && !algorithm.tensor_cores)
       absl::StrAppend(&notes, ", ", kPassNames[pass], " without tensor cores");

@@ -7,8 +7,8 @@
 //    Winograd, which round much more.
 // 2. Candidates with at most 1 GiB of workspace are preferred. The limit rises as far as needed to
 //    admit one, and one on tensor cores if there is any.
-// 3. The preferred ones are ordered by timing, or by the heuristics with Choices::deterministic.
-//    The others follow, smallest first.
+// 3. The preferred ones are ordered by timing, or by the heuristics with Choices::deterministic
+//    or KernelRequest::is_urgent. The others follow, smallest first.
 // 4. The first that cuDNN accepts in a trial run is taken. A timed choice goes into the choice file.
 //
 // A lack of memory is an error, never a reason to choose differently.
@@ -79,7 +79,8 @@ class ConvolutionTuner {
   // Allocates the convolution's tensors for a moment, runs on the stream and waits for it.
   // kUnimplemented: cuDNN has no algorithm or refuses all, or a tensor has 2^31 elements.
   // kResourceExhausted: the GPU has no memory for the timing or the trial.
-  absl::StatusOr<TunedConvolution> Tune(CudaStream& stream, const ConvolutionShape& shape);
+  absl::StatusOr<TunedConvolution> Tune(CudaStream& stream, const ConvolutionShape& shape,
+                                        bool is_urgent);
 
  private:
   const std::shared_ptr<const Libraries> libraries_;

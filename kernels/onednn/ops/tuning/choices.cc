@@ -9,6 +9,7 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/time/time.h"
 #include "core/status.h"
 #include "kernels/onednn/ops/moves.h"
@@ -88,9 +89,31 @@ bool Choices::Blames(bool made) {
   return true;
 }
 
-absl::StatusOr<size_t> Choices::Fastest(const Context& context, const std::string& key,
+std::optional<size_t> Choices::OfAnotherBatch(const std::string& any_batch) {
+  MutexLock lock(&mu_);
+  const auto found = of_any_batch_.find(any_batch);
+  return found == of_any_batch_.end() ? std::nullopt : std::optional(found->second);
+}
+
+absl::StatusOr<size_t> Choices::Fastest(const Context& context, const ChoiceKey& key,
                                         const Request& request, Part part,
                                         absl::Span<const KernelMaker> makers) {
+  const std::string any_batch = absl::StrCat(key.any_batch, ", one of ", makers.size());
+  if (request.kernel.is_urgent && !Known(key.exact, makers.size()).has_value()) {
+    if (const std::optional<size_t> other = OfAnotherBatch(any_batch)) {
+      TrialMemory memory;
+      if (MakeContender(context, request, part, makers[*other], memory).ok()) return *other;
+    }
+  }
+  GG_ASSIGN_OR_RETURN(const size_t fastest, Timed(context, key.exact, request, part, makers));
+  MutexLock lock(&mu_);
+  of_any_batch_[any_batch] = fastest;
+  return fastest;
+}
+
+absl::StatusOr<size_t> Choices::Timed(const Context& context, const std::string& key,
+                                      const Request& request, Part part,
+                                      absl::Span<const KernelMaker> makers) {
   if (const auto known = Known(key, makers.size()); known.has_value()) return *known;
   NoStream stream;
   TrialMemory memory;
@@ -144,7 +167,7 @@ void Choices::Remember(const std::string& key, size_t choice) {
   known_.emplace(key, choice);
 }
 
-absl::StatusOr<Ways> FastestWays(const Environment& env, const std::string& key,
+absl::StatusOr<Ways> FastestWays(const Environment& env, const ChoiceKey& key,
                                  const Request& request, size_t count,
                                  absl::FunctionRef<PreparedKernel(const Ways&)> build) {
   const auto best = [&](absl::string_view pass, Part part, std::optional<size_t> Ways::*way_of) {
@@ -156,7 +179,8 @@ absl::StatusOr<Ways> FastestWays(const Environment& env, const std::string& key,
         return build(ways);
       });
     }
-    return env.choices.Fastest(env.context, absl::StrCat(key, ", ", pass), request, part, makers);
+    return env.choices.Fastest(env.context, key.With(absl::StrCat(", ", pass)), request, part,
+                               makers);
   };
   Ways ways;
   GG_ASSIGN_OR_RETURN(ways.forward,
@@ -170,17 +194,21 @@ absl::StatusOr<Ways> FastestWays(const Environment& env, const std::string& key,
   return ways;
 }
 
-std::string KeyOf(const KernelRequest& request) {
-  std::string key = absl::StrCat(request.op->kind(), " ", request.op->Text(), ";");
+ChoiceKey KeyOf(const KernelRequest& request) {
+  ChoiceKey key = ChoiceKey().With(absl::StrCat(request.op->kind(), " ", request.op->Text(), ";"));
   if (request.activation != nullptr) {
-    absl::StrAppend(&key, " ", request.activation->kind(), " ", request.activation->Text(), ";");
+    key = key.With(
+        absl::StrCat(" ", request.activation->kind(), " ", request.activation->Text(), ";"));
   }
   for (size_t i = 0; i < request.inputs.size(); ++i) {
-    absl::StrAppend(&key, " ", request.inputs[i].Text(),
-                    WantsGradient(request, i) ? "" : " (fixed)", ";");
+    const TensorDesc& input = request.inputs[i];
+    absl::StrAppend(&key.exact, " ", input.Text());
+    absl::StrAppend(&key.any_batch, " ",
+                    absl::StrJoin(absl::MakeConstSpan(input.shape).subspan(1), "x"));
+    key = key.With(WantsGradient(request, i) ? ";" : " (fixed);");
   }
-  absl::StrAppend(&key, " ", ToString(request.precision), request.training ? "" : ", inference");
-  return key;
+  return key.With(
+      absl::StrCat(" ", ToString(request.precision), request.training ? "" : ", inference"));
 }
 
 }  // namespace gg::onednn

@@ -29,6 +29,15 @@ namespace gg::onednn {
 using Part = KernelTrial::Part;
 using KernelMaker = std::function<PreparedKernel()>;
 
+// Names a request: everything that its time may depend on.
+struct ChoiceKey {
+  std::string exact;
+  std::string any_batch;  // without the batch size, and the layouts that may follow from it
+
+  ChoiceKey With(const std::string& suffix) const { return {exact + suffix, any_batch + suffix}; }
+};
+ChoiceKey KeyOf(const KernelRequest& request);
+
 class Choices {
  public:
   // `deterministic`: the first way that is possible, untimed. `file`: where choices are kept; null:
@@ -38,7 +47,8 @@ class Choices {
 
   // Index of the maker whose kernel does its part fastest for this request, by the name `key`. A
   // maker that fails or throws dnnl::error does not compete. The error of the first when all fail.
-  absl::StatusOr<size_t> Fastest(const Context& context, const std::string& key,
+  // An urgent request gets the choice for another batch size, if that maker works for it.
+  absl::StatusOr<size_t> Fastest(const Context& context, const ChoiceKey& key,
                                  const Request& request, Part part,
                                  absl::Span<const KernelMaker> makers);
   // The answer to `key`, unless there is one already.
@@ -49,6 +59,11 @@ class Choices {
   bool Blames(bool made);
 
  private:
+  // As Fastest, for this very batch size.
+  absl::StatusOr<size_t> Timed(const Context& context, const std::string& key,
+                               const Request& request, Part part,
+                               absl::Span<const KernelMaker> makers);
+  std::optional<size_t> OfAnotherBatch(const std::string& any_batch);
   // What is known, where it is one of `ways`.
   std::optional<size_t> Known(const std::string& key, size_t ways);
 
@@ -57,6 +72,7 @@ class Choices {
   Mutex timing_;  // makers may ask for choices of their own: not held while they make
   Mutex mu_;
   std::map<std::string, size_t> known_ ABSL_GUARDED_BY(mu_);
+  std::map<std::string, size_t> of_any_batch_ ABSL_GUARDED_BY(mu_);  // the newest choice
   bool untried_ ABSL_GUARDED_BY(mu_) = false;  // the file has answered since the last kernel
   bool distrusted_ ABSL_GUARDED_BY(mu_) = false;
 };
@@ -68,12 +84,9 @@ struct Ways {
 };
 
 // The fastest of `count` ways for each pass that the request needs, timed in kernels of that pass alone.
-absl::StatusOr<Ways> FastestWays(const Environment& environment, const std::string& key,
+absl::StatusOr<Ways> FastestWays(const Environment& environment, const ChoiceKey& key,
                                  const Request& request, size_t count,
                                  absl::FunctionRef<PreparedKernel(const Ways&)> build);
-
-// Names a request: everything that its time may depend on.
-std::string KeyOf(const KernelRequest& request);
 
 }  // namespace gg::onednn
 
