@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "core/first_names.h"
+#include "core/spec/exchange/algorithms.h"
 #include "core/spec/model_needs.h"
 #include "core/status.h"
 #include "kernels/host_view.h"
@@ -24,6 +25,8 @@ namespace gg {
 namespace {
 
 constexpr size_t kMaxTensorsNamed = 10;
+// The statistics of fewer samples are too noisy for batch normalisation.
+constexpr int64_t kLeastNormalisedBatch = 4;
 
 absl::Status CheckClassOrder(const ReplicaCopy& stored, const Dataset& data) {
   GG_ASSIGN_OR_RETURN(const model::Interface interface, model::InterfaceIn(stored.metadata));
@@ -93,7 +96,7 @@ absl::Status Engine::Build() {
       SampleDecoder::Make(spec_.data, *data_.train, Split::kTrain, spec_.train.seed));
   input_ = {decoder->shape().channels, decoder->shape().height, decoder->shape().width};
   if (!spec_.model.file.empty()) GG_RETURN_IF_ERROR(LoadFile());
-  GG_RETURN_IF_ERROR(SetBatchSize(spec_.train.batch_size));
+  GG_RETURN_IF_ERROR(MakeNetworkFor(spec_.train.batch_size));
   // Another job's checkpoint may have trained what this one freezes: only constants are known then.
   const OptimizerSpec optimizer =
       spec_.checkpoint.resume_from.empty() ? spec_.optimizer : OptimizerSpec();
@@ -141,8 +144,25 @@ model::Interface Engine::InterfaceOfRun() const {
   return interface;
 }
 
-absl::StatusOr<TrainingPlan> Engine::Plan(const std::vector<int64_t>& batches) const {
-  return PlanEngine(spec_, *data_.train, *data_.test, batches);
+int64_t Engine::LeastBatch() const {
+  return std::max(NeedsOf(spec_.model).least_batch, file_.least_batch);
+}
+
+ShareRule Engine::share_rule() const {
+  // Split layers need equal batches, and proportional ones are fitted to the speeds already.
+  const ExchangeSpec& exchange = spec_.exchange;
+  if (AlgorithmOf(exchange.algorithm).splits_layers || exchange.proportional_batches) return {};
+  const bool has_statistics = !network_->arena().buffers().empty();
+  return {.least_batch = std::max(LeastBatch(), has_statistics ? kLeastNormalisedBatch : 1)};
+}
+
+absl::Status Engine::TakeShare(int64_t samples) {
+  return Annotate(network_->SetBatchSize(samples),
+                  absl::StrCat("planning the model for batches of ", samples));
+}
+
+absl::StatusOr<TrainingPlan> Engine::Plan(const std::vector<int64_t>& samples) const {
+  return PlanEngine(spec_, *data_.train, *data_.test, samples);
 }
 
 absl::StatusOr<std::unique_ptr<Stepper>> Engine::MakeStepper(const StepperContext& context) {
@@ -229,12 +249,11 @@ absl::Status Engine::FitBatchToSpeed(Clock& clock,
       .spec = data_spec_, .seed = spec_.train.seed, .bad_records = bad_records_};
   GG_ASSIGN_OR_RETURN(const double speed,
                       MeasureSpeed(device(), *network_, *data_.train, load, clock, may_continue));
-  GG_ASSIGN_OR_RETURN(const int64_t size,
-                      choose(speed, std::max(NeedsOf(spec_.model).least_batch, file_.least_batch)));
-  return SetBatchSize(size);
+  GG_ASSIGN_OR_RETURN(const int64_t size, choose(speed, LeastBatch()));
+  return MakeNetworkFor(size);
 }
 
-absl::Status Engine::SetBatchSize(int64_t batch_size) {
+absl::Status Engine::MakeNetworkFor(int64_t batch_size) {
   GG_ASSIGN_OR_RETURN(network_, MakeNetwork(device(), {.model = spec_.model,
                                                        .graph = file_.graph,
                                                        .input = input_,

@@ -46,10 +46,12 @@ class Engine final : public Workload {
   ParamArena& arena() override { return network_->arena(); }
   Stream& stream() override { return network_->stream(); }
   int64_t samples() const override { return o_.data.train->size(); }
-  int64_t batch_size() const override { return network_->batch_size(); }
+  int64_t batch_size() const override { return network_->full_batch_size(); }
+  ShareRule share_rule() const override;
+  absl::Status TakeShare(int64_t samples) override;
   WorkloadFacts facts() const override { return facts_; }
 
-  absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const override;
+  absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& samples) const override;
   absl::StatusOr<std::unique_ptr<Stepper>> MakeStepper(const StepperContext& context) override;
 
   absl::StatusOr<ReplicaSnapshot> Snapshot() override;
@@ -66,7 +68,9 @@ class Engine final : public Workload {
  private:
   explicit Engine(EngineOptions options) : o_(std::move(options)) {}
   absl::Status Build();
-  absl::Status SetBatchSize(int64_t batch_size);
+  // With fresh weights.
+  absl::Status MakeNetworkFor(int64_t batch_size);
+  int64_t LeastBatch() const;
   absl::StatusOr<Recipe> RecipeFor(const model::Graph& graph);
   absl::Status LoadFile();
   std::shared_ptr<const model::Graph> StartingModel() const;

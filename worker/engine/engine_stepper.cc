@@ -5,10 +5,12 @@
 
 #include <algorithm>
 #include <bit>
+#include <numeric>
 #include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "core/apportion.h"
 #include "core/memory_limit.h"
 #include "core/spec/data_paths.h"
 #include "core/spec/target_scaling.h"
@@ -44,6 +46,40 @@ uint64_t ShardMemoryBytes(const DataSpec& data) {
   return static_cast<uint64_t>(std::min(MemoryLimit() / 8, int64_t{1} << 30));
 }
 
+// Returns the samples of a step, relative to those that the job asks for. Proportional batches are
+// its own choice, and the exchange weights them.
+double Fullness(const JobSpec& spec, const std::vector<int64_t>& samples) {
+  if (spec.exchange.proportional_batches) return 1;
+  return static_cast<double>(std::reduce(samples.begin(), samples.end())) /
+         static_cast<double>(spec.train.batch_size * std::ssize(samples));
+}
+
+// Returns this worker's samples of a step, relative to the mean of all workers.
+double GradientWeight(const ViewContext& view) {
+  if (view.spec.exchange.proportional_batches) return 1;
+  return static_cast<double>(view.samples[static_cast<size_t>(view.rank)] * view.size) /
+         static_cast<double>(std::reduce(view.samples.begin(), view.samples.end()));
+}
+
+// The squares of a weighted gradient's noise grow with the weight. A second moment that is neither
+// mixed nor made of the mean gradient needs a correction that grows alike.
+double WorkersToMatchIn(const ViewContext& view) {
+  const double workers = WorkersToMatch(view.exchange, view.size);
+  if (view.exchange.fresh_workers > 0 || view.exchange.mix_steps <= 0) return workers;
+  return std::max(workers * GradientWeight(view), std::min(workers, 2.0));
+}
+
+// A slow worker also evaluates less, so that the others do not wait for it.
+ShardRange TestSlice(const ViewContext& view, int64_t total) {
+  return total < view.size ? InitialShard(total, view.size, view.rank)
+                           : ProportionalShard(total, view.samples, view.rank);
+}
+
+// All workers trade equally many samples, which each must own and have just used.
+int64_t SamplesPerTrade(const std::vector<int64_t>& samples, int64_t total) {
+  return std::min(std::ranges::min(samples), std::ranges::min(Apportion(total, samples)));
+}
+
 class EngineStepper final : public Stepper {
  public:
   EngineStepper(EngineParts parts, const StepperContext& context)
@@ -63,28 +99,29 @@ class EngineStepper final : public Stepper {
                  .network = parts_.network,
                  .test = parts_.test.get(),
                  .load = load_,
-                 .size = view_.size,
-                 .rank = view_.rank,
+                 .slice = TestSlice(view_, parts_.test->size()),
                  .may_continue = c_.may_continue,
                  .has_labels = view_.spec.model.loss == "binary-cross-entropy"}) {}
 
   absl::Status Build() {
     const uint64_t updates = view_.standing.has_value() ? view_.standing->updates : 0;
-    GG_ASSIGN_OR_RETURN(
-        updater_,
-        Updater::Create({.spec = view_.spec,
-                         .plan = c_.plan,
-                         .size = view_.size,
-                         .device = parts_.device,
-                         .network = parts_.network,
-                         .stream = c_.update_stream,
-                         .metrics = view_.metrics,
-                         .phases = c_.phases,
-                         .numbers = c_.numbers,
-                         .keep_state = updates > 0,
-                         .updates = updates,
-                         .loss_scale = c_.state->loss_scale,
-                         .workers_to_match = WorkersToMatch(view_.exchange, view_.size)}));
+    GG_ASSIGN_OR_RETURN(updater_,
+                        Updater::Create({.spec = view_.spec,
+                                         .plan = c_.plan,
+                                         .size = view_.size,
+                                         .device = parts_.device,
+                                         .network = parts_.network,
+                                         .stream = c_.update_stream,
+                                         .metrics = view_.metrics,
+                                         .phases = c_.phases,
+                                         .numbers = c_.numbers,
+                                         .keep_state = updates > 0,
+                                         .updates = updates,
+                                         .loss_scale = c_.state->loss_scale,
+                                         .workers_to_match = WorkersToMatchIn(view_),
+                                         .gradient_weight = GradientWeight(view_),
+                                         .fullness = Fullness(view_.spec, view_.samples)}));
+    if (view_.witness != nullptr) view_.witness->OnShared(view_.samples);
     GG_ASSIGN_OR_RETURN(feed_, SampleFeed::Create(FeedOptions()));
     loop_.emplace(
         StepLoopParts{.network = parts_.network,
@@ -123,12 +160,8 @@ class EngineStepper final : public Stepper {
     if (steps == 0 || begin >= c_.plan.total_steps) return EpochShare{steps};
     read_ = &c_.state->standing.read.try_emplace(epoch, parts_.train->size()).first->second;
     loop_->Use(feed_->source(), feed_->ring(), exchange);
-    if (view_.tuning.no_wait()) {
-      loop_->BeginBatches(feed_->first_batch(), feed_->batches());
-    } else {
-      loop_->BeginEpoch(begin);
-    }
-    return EpochShare{steps, feed_->batches()};
+    loop_->BeginEpoch(begin);
+    return EpochShare{steps};
   }
 
   absl::StatusOr<StepOutcome> Step(uint64_t step) override {
@@ -266,7 +299,7 @@ class EngineStepper final : public Stepper {
   }
 
   // An update has spread after log2(p) exchanges of each fragment, and one that may be in flight.
-  // Without lock step, every other exchange is a peer's, which chooses the fragment.
+  // Asynchronous methods may leave every other choice of the fragment to a peer.
   void NoteUnshared(uint64_t step, const StepResult& done) {
     if (view_.size == 1) {
       c_.state->unshared = {};  // whoever joins gets this replica
@@ -289,9 +322,8 @@ class EngineStepper final : public Stepper {
     const JobSpec& spec = view_.spec;
     SampleFeedOptions options;
     options.data = parts_.train;
-    options.batches = view_.batches;
-    options.shares = view_.tuning.shares;
-    options.source = {.batch_size = view_.batches[static_cast<size_t>(view_.rank)],
+    options.batches = view_.samples;
+    options.source = {.batch_size = view_.samples[static_cast<size_t>(view_.rank)],
                       .steps_per_epoch = static_cast<int64_t>(c_.plan.steps_per_epoch),
                       .seed = spec.train.seed,
                       .rank = view_.rank,
@@ -303,10 +335,9 @@ class EngineStepper final : public Stepper {
                           device.AllocateShared(floats * sizeof(float)));
       return std::shared_ptr<float[]>(buffer, buffer->floats().data());
     };
-    options.ring = {
-        .samples_per_trade = std::min(spec.train.batch_size, parts_.train->size() / view_.size),
-        .deadline = absl::Seconds(spec.exchange.deadline_seconds),
-        .per_epoch = spec.data.exchange == "epoch"};
+    options.ring = {.samples_per_trade = SamplesPerTrade(view_.samples, parts_.train->size()),
+                    .deadline = absl::Seconds(spec.exchange.deadline_seconds),
+                    .per_epoch = spec.data.exchange == "epoch"};
     options.witness = view_.witness;
     if (view_.witness != nullptr) {
       options.ring.on_traded = [this](SampleId given, SampleId taken) {
@@ -363,8 +394,16 @@ class EngineStepper final : public Stepper {
 }  // namespace
 
 absl::StatusOr<TrainingPlan> PlanEngine(const JobSpec& spec, const Dataset& train,
-                                        const Dataset& test, const std::vector<int64_t>& batches) {
-  GG_ASSIGN_OR_RETURN(TrainingPlan plan, PlanTraining(spec.train, train.size(), batches));
+                                        const Dataset& test, const std::vector<int64_t>& samples) {
+  GG_ASSIGN_OR_RETURN(TrainingPlan plan, PlanTraining(spec.train, train.size(), samples));
+  if (Fullness(spec, samples) < 1) {
+    // max_steps counts steps of full batches, so smaller ones go on to the same place in the data.
+    const std::vector<int64_t> batches(samples.size(), spec.train.batch_size);
+    GG_ASSIGN_OR_RETURN(const TrainingPlan full, PlanTraining(spec.train, train.size(), batches));
+    const uint64_t rest = full.total_steps % full.steps_per_epoch * plan.steps_per_epoch;
+    plan.total_steps = plan.BeginOf(full.EpochOf(full.total_steps)) +
+                       (rest + full.steps_per_epoch - 1) / full.steps_per_epoch;
+  }
   if (test.size() < 1) return absl::InvalidArgumentError("the test set is empty");
   if (train.shape != test.shape) {
     return absl::InvalidArgumentError(

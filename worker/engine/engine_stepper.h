@@ -30,7 +30,7 @@ struct BestEpoch {
 // Borrowed parts must outlive the stepper.
 struct EngineParts {
   Device* device = nullptr;
-  Network* network = nullptr;             // built for this rank's batch size
+  Network* network = nullptr;             // trains this rank's samples of a step
   const FrozenWeights* frozen = nullptr;  // put back into the final model; may be null
   std::shared_ptr<const Dataset> train, test;
   std::shared_ptr<BadRecords> bad_records = nullptr;  // of the whole run; null: of this view
@@ -44,7 +44,7 @@ struct EngineParts {
 
 // As Workload::Plan.
 absl::StatusOr<TrainingPlan> PlanEngine(const JobSpec& spec, const Dataset& train,
-                                        const Dataset& test, const std::vector<int64_t>& batches);
+                                        const Dataset& test, const std::vector<int64_t>& samples);
 
 absl::StatusOr<std::unique_ptr<Stepper>> MakeEngineStepper(EngineParts parts,
                                                            const StepperContext& context);

@@ -34,7 +34,7 @@ absl::StatusOr<Score> Evaluate(Network& network, const Dataset& data, ShardRange
   constexpr int64_t kPiece = 256;
   constexpr size_t kMaxSmallSampleFloats = 1 << 13;
   const int64_t piece =
-      std::min(range.count, floats <= kMaxSmallSampleFloats ? kPiece : network.batch_size());
+      std::min(range.count, floats <= kMaxSmallSampleFloats ? kPiece : network.full_batch_size());
   std::vector<float> x(static_cast<size_t>(piece) * floats),
       targets(static_cast<size_t>(piece) * outputs);
   std::vector<int32_t> labels(static_cast<size_t>(piece));
@@ -73,7 +73,7 @@ absl::StatusOr<Score> Scorer::ScoreOn(ShardRange range) {
 }
 
 absl::StatusOr<Score> Scorer::ScoreSlice() {
-  return ScoreOn(InitialShard(parts_.test->size(), parts_.size, parts_.rank));
+  return ScoreOn(parts_.slice);
 }
 
 absl::Status Scorer::WithWeights(ConstFlat model, absl::FunctionRef<absl::Status()> use) {

@@ -15,7 +15,6 @@
 #include "absl/status/statusor.h"
 #include "core/assessment.h"
 #include "core/baselines.h"
-#include "core/ids.h"
 #include "kernels/device.h"
 #include "worker/data/dataset.h"
 #include "worker/data/sample_loader.h"
@@ -48,9 +47,7 @@ struct ScorerParts {
   Network* network = nullptr;
   const Dataset* test = nullptr;
   SampleLoaderOptions load;
-  // Of the workers that share the test set.
-  int size = 1;
-  Rank rank = 0;
+  ShardRange slice;                            // this worker's part of the test set
   std::function<absl::Status()> may_continue;  // as above
   bool has_labels = false;                     // likewise
 };

@@ -18,10 +18,7 @@ absl::StatusOr<std::unique_ptr<SampleFeed>> SampleFeed::Create(SampleFeedOptions
 absl::StatusOr<std::unique_ptr<SampleFeed::Shard>> SampleFeed::MakeShard(
     std::vector<SampleId> samples, uint64_t memory_bytes, PeerGroup* ring_group) {
   auto shard = std::make_unique<Shard>(*options_.data, std::move(samples), memory_bytes);
-  BatchSourceOptions source = options_.source;
-  source.steps_per_epoch = OwnSteps(shard->store.ids().size(), source.steps_per_epoch);
-  shard->steps_per_epoch = source.steps_per_epoch;
-  GG_ASSIGN_OR_RETURN(shard->source, MakeBatchSource(shard->store, source));
+  GG_ASSIGN_OR_RETURN(shard->source, MakeBatchSource(shard->store, options_.source));
   GG_ASSIGN_OR_RETURN(shard->ring, MakeSampleRing(options_.ring, shard->store, ring_group,
                                                   *options_.clock, *options_.metrics));
   return shard;
@@ -34,28 +31,14 @@ absl::Status SampleFeed::MakeWhole(uint64_t epoch) {
   const bool in_order = options_.turn == 0 && options_.batches.size() == 1;
   std::vector<SampleId> samples =
       in_order ? IdsIn(ProportionalShard(data.size(), options_.batches, rank))
-               : Deal(IdsIn({0, data.size()}), weights(), rank,
-                      {options_.source.seed, options_.turn, epoch},
-                      // Or a tiny share would fill every batch with the same few samples.
-                      options_.shares.empty() ? 1 : options_.source.batch_size);
+               : Deal(IdsIn({0, data.size()}), options_.batches, rank,
+                      {options_.source.seed, options_.turn, epoch});
   GG_ASSIGN_OR_RETURN(std::unique_ptr<Shard> whole,
                       MakeShard(std::move(samples), options_.memory_bytes, options_.ring_group));
   MutexLock lock(&mu_);
   whole_ = std::move(whole);
   if (alone_) whole_->ring->GoAlone();
   return absl::OkStatus();
-}
-
-int64_t SampleFeed::OwnSteps(size_t samples, int64_t common) const {
-  if (options_.shares.empty()) return common;
-  return std::max<int64_t>(1,
-                           StepsFor(static_cast<int64_t>(samples), {options_.source.batch_size}));
-}
-
-void SampleFeed::Use(Shard& shard, uint64_t epoch, int64_t steps) {
-  now_ = &shard;
-  batches_ = static_cast<uint64_t>(steps);
-  first_batch_ = (epoch + 1) * static_cast<uint64_t>(shard.steps_per_epoch) - batches_;
 }
 
 absl::StatusOr<uint64_t> SampleFeed::Begin(uint64_t epoch) {
@@ -66,7 +49,7 @@ absl::StatusOr<uint64_t> SampleFeed::Begin(uint64_t epoch) {
   const auto read = options_.read.find(epoch);
   if (read == options_.read.end() || read->second.count() == 0) {
     if (whole_ == nullptr) GG_RETURN_IF_ERROR(MakeWhole(epoch));
-    Use(*whole_, epoch, whole_->steps_per_epoch);
+    now_ = whole_.get();
     if (witness != nullptr) witness->OnDealt(epoch, SampleSet(data.size()), now_->store.ids());
     return static_cast<uint64_t>(options_.source.steps_per_epoch);
   }
@@ -74,14 +57,13 @@ absl::StatusOr<uint64_t> SampleFeed::Begin(uint64_t epoch) {
   const int64_t steps = StepsFor(static_cast<int64_t>(unread.size()), options_.batches);
   const Rank rank = options_.source.rank;
   const DealKey key = {options_.source.seed, options_.turn, epoch};
-  std::vector<SampleId> part = Deal(std::move(unread), weights(), rank, key);
+  std::vector<SampleId> part = Deal(std::move(unread), options_.batches, rank, key);
   if (witness != nullptr) witness->OnDealt(epoch, read->second, part);
   if (steps == 0) return 0;
-  const int64_t own_steps = OwnSteps(part.size(), steps);
-  FillUp(part, data.size(), own_steps * options_.source.batch_size, rank, key);
+  FillUp(part, data.size(), steps * options_.source.batch_size, rank, key);
   // Each of these is read once, so none is worth keeping.
   GG_ASSIGN_OR_RETURN(rest_, MakeShard(std::move(part), /*memory_bytes=*/0, nullptr));
-  Use(*rest_, epoch, own_steps);
+  now_ = rest_.get();
   return static_cast<uint64_t>(steps);
 }
 

@@ -32,11 +32,8 @@ namespace gg {
 // Borrowed parts must outlive the feed.
 struct SampleFeedOptions {
   std::shared_ptr<const Dataset> data;
-  std::vector<int64_t> batches;  // by rank
-  // By rank: the samples are divided so, and each worker takes the steps that its part needs. Empty:
-  // they are divided as the batches are, and all take equally many.
-  std::vector<int64_t> shares = {};
-  BatchSourceOptions source;  // batch size, steps of a whole epoch, rank, seed, ...
+  std::vector<int64_t> batches;  // the samples of a step, by rank
+  BatchSourceOptions source;     // batch size, steps of a whole epoch, rank, seed, ...
   SampleRingOptions ring;
   uint64_t memory_bytes = ShardStore::kNoBudget;  // for the records of the shard
   PeerGroup* ring_group = nullptr;                // null: samples do not travel
@@ -57,9 +54,6 @@ class SampleFeed {
   // of the epoch; 0: it has been read, and the rest of this is not to be used.
   absl::StatusOr<uint64_t> Begin(uint64_t epoch);
   BatchSource& source() { return *now_->source; }
-  // This worker's batches for them, as source() numbers them.
-  uint64_t first_batch() const { return first_batch_; }
-  uint64_t batches() const { return batches_; }
   SampleRing& ring() { return *now_->ring; }
   // Whether nothing had been read of that epoch; else the ring rests.
   bool whole() const { return now_ != nullptr && rest_ == nullptr; }
@@ -77,7 +71,6 @@ class SampleFeed {
     Shard(const Dataset& data, std::vector<SampleId> samples, uint64_t memory_bytes)
         : store(data, std::move(samples), memory_bytes) {}
     ShardStore store;
-    int64_t steps_per_epoch = 0;  // of `source`
     std::unique_ptr<BatchSource> source;
     std::unique_ptr<SampleRing> ring;
   };
@@ -86,17 +79,10 @@ class SampleFeed {
   absl::StatusOr<std::unique_ptr<Shard>> MakeShard(std::vector<SampleId> samples,
                                                    uint64_t memory_bytes, PeerGroup* ring_group);
   absl::Status MakeWhole(uint64_t epoch);
-  const std::vector<int64_t>& weights() const {
-    return options_.shares.empty() ? options_.batches : options_.shares;
-  }
-  // This worker's steps for `samples`, where lock step has `common` ones.
-  int64_t OwnSteps(size_t samples, int64_t common) const;
-  void Use(Shard& shard, uint64_t epoch, int64_t steps);
 
   const SampleFeedOptions options_;
   std::unique_ptr<Shard> rest_;  // of an epoch in which the members have changed
   Shard* now_ = nullptr;
-  uint64_t first_batch_ = 0, batches_ = 0;
 
   mutable Mutex mu_;
   std::unique_ptr<Shard> whole_;  // from the first whole epoch on; set once, under mu_

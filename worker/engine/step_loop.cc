@@ -75,22 +75,21 @@ absl::StatusOr<StepResult> StepLoop::Step(uint64_t step) {
 
   phases.Enter(Phase::kData);
   metrics.Set(GaugeId::kDataQueueDepth, source.QueueDepth());
-  const uint64_t number = batch_++;
-  GG_ASSIGN_OR_RETURN(const Batch batch, source.Next(number, parts_.batch_deadline));
+  GG_ASSIGN_OR_RETURN(const Batch batch, source.Next(step, parts_.batch_deadline));
   metrics.Add(CounterId::kDataStallSeconds, absl::ToDoubleSeconds(parts_.clock->Now() - begin));
   const auto commit = [&] {  // nobody reads the store now; what it takes is waiting for a neighbour
     const auto scope = PhaseTimer::Scope::Ring(phases);
     return parts_.ring->Commit();
   };
   GG_RETURN_IF_ERROR(Tolerate(commit(), step));
-  if (batch_ < end_batch_) source.StartNext(batch_);    // while the network computes
+  if (step + 1 < end_) source.StartNext(step + 1);      // while the network computes
   GG_RETURN_IF_ERROR(parts_.ring->Begin(batch.slots));  // copied into the batch: free to travel
   GG_RETURN_IF_ERROR(exchanging([&] { return exchange.BeginStep(steps_); }));
   phases.Enter(Phase::kForward);
   GG_RETURN_IF_ERROR(FailAt(FailPoint::kStep));
-  GG_ASSIGN_OR_RETURN(
-      const LossResult sum,
-      network.Forward(number, batch.x, Targets(batch.labels, batch.targets), needed));
+  GG_RETURN_IF_ERROR(FailAt(FailPoint::kSample, std::ssize(batch.labels)));
+  GG_ASSIGN_OR_RETURN(const LossResult sum,
+                      network.Forward(step, batch.x, Targets(batch.labels, batch.targets), needed));
   const double loss = sum.loss_sum / static_cast<double>(batch.labels.size());
   GG_RETURN_IF_ERROR(CheckFinite(loss, metrics));
   GG_RETURN_IF_ERROR(LookAtScale());

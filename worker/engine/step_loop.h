@@ -68,13 +68,8 @@ class StepLoop {
   // epoch's end follow.
   void BeginEpoch(uint64_t step) {
     const uint64_t end = (step / parts_.steps_per_epoch + 1) * parts_.steps_per_epoch;
-    BeginBatches(step, std::min(end, parts_.total_steps) - step);
-  }
-  // The same where the source counts its batches otherwise than the run its steps.
-  void BeginBatches(uint64_t first, uint64_t count) {
-    batch_ = first;
-    end_batch_ = first + count;
-    parts_.source->StartNext(first);
+    end_ = std::min(end, parts_.total_steps);
+    parts_.source->StartNext(step);
   }
 
   // After the last step of an epoch, where `step` follows: completes its trades, so that the next epoch
@@ -103,8 +98,8 @@ class StepLoop {
   // The stream has just been waited for: what the device did with the scale of the loss.
   absl::Status LookAtScale();
 
-  uint64_t steps_ = 0;                  // done
-  uint64_t batch_ = 0, end_batch_ = 0;  // the next, and the first of no use in this epoch
+  uint64_t steps_ = 0;  // done
+  uint64_t end_ = 0;    // the position after this epoch's last step
   bool ring_over_ = false;
   bool ring_late_ = false;
   std::vector<BlockIndex> held_;  // blocks that wait for the whole gradient

@@ -43,6 +43,9 @@ struct UpdaterParts {
   uint64_t updates = 0;         // that it has seen before this view
   float loss_scale = 0;         // to begin with, in fp16; 0: the job's
   double workers_to_match = 1;  // as OptimizerOptions::workers
+  // Multiplies the clipped gradient, so that each sample counts alike in the mean of all workers.
+  double gradient_weight = 1;
+  double fullness = 1;  // the samples of a step, relative to those of full batches on all workers
 };
 
 class Updater {
@@ -69,15 +72,21 @@ class Updater {
       : parts_(std::move(parts)),
         norms_(*parts_.device, *parts_.stream, parts_.network->arena(), *parts_.metrics) {}
   absl::Status Build();
+  absl::Status BuildClip();
+  absl::Status BuildScaler();
+  // Before a step, on the model's stream: sets loss_factor_ to the weight times the loss scale.
+  absl::Status WeighLoss();
   // Of a step as the exchange counts.
   double RateOf(uint64_t step) const { return RateAt(parts_.numbers->PositionOf(step)); }
   uint64_t UpdatesBefore(uint64_t step) const;
 
   const UpdaterParts parts_;
+  LearningRateSpec learning_rate_ = parts_.spec.learning_rate;
   NormMeter norms_;
   std::unique_ptr<Optimizer> optimizer_;
   std::unique_ptr<LossScaler> scaler_;
   std::unique_ptr<GradientClip> clip_;
+  std::unique_ptr<Buffer> loss_factor_;  // one float of the device; null if the weight is 1
 };
 
 }  // namespace gg

@@ -12,7 +12,7 @@ namespace {
 // What a name that the specification does not know gives: the optimizer refuses it.
 constexpr double kUnknown = std::numeric_limits<double>::quiet_NaN();
 
-double ScaledBase(const LearningRateSpec& spec, int workers) {
+double ScaledBase(const LearningRateSpec& spec, double workers) {
   double factor = kUnknown;
   if (spec.scaling == "none") factor = 1;
   if (spec.scaling == "linear") factor = workers;
@@ -51,7 +51,7 @@ double PolicyFactor(const LearningRateSpec& spec, double step, double steps_per_
 }  // namespace
 
 double LearningRate(const LearningRateSpec& spec, uint64_t step, uint64_t steps_per_epoch,
-                    uint64_t total_steps, int workers) {
+                    uint64_t total_steps, double workers) {
   const double t = static_cast<double>(step);
   const double warmup_steps = std::round(spec.warmup_epochs * static_cast<double>(steps_per_epoch));
   const double ramp = t < warmup_steps ? (t + 1) / warmup_steps : 1;

@@ -78,7 +78,7 @@ absl::StatusOr<std::unique_ptr<Optimizer>> MakeOptimizer(const OptimizerSpec& sp
 //   exponential gamma^e | inverse (1 + gamma t)^-power | poly (1 - t/T)^power |
 //   cosine floor + (1 - floor) (1 + cos(pi t/T)) / 2
 double LearningRate(const LearningRateSpec& spec, uint64_t step, uint64_t steps_per_epoch,
-                    uint64_t total_steps, int workers);
+                    uint64_t total_steps, double workers);
 
 }  // namespace gg
 

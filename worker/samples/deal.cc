@@ -16,14 +16,14 @@ int64_t StepsFor(int64_t samples, absl::Span<const int64_t> batches) {
 }
 
 std::vector<SampleId> Deal(std::vector<SampleId> samples, absl::Span<const int64_t> batches,
-                           Rank rank, const DealKey& key, int64_t least) {
+                           Rank rank, const DealKey& key) {
   Rng(key.seed, absl::StrCat("deal/", key.turn), key.epoch).Shuffle(absl::MakeSpan(samples));
   const auto total = static_cast<int64_t>(samples.size());
   std::vector<int64_t> counts(batches.size());
   if (total < static_cast<int64_t>(batches.size())) {
     std::fill_n(counts.begin(), total, 1);
   } else {
-    counts = Apportion(total, batches, std::min(least, total / std::ssize(batches)));
+    counts = Apportion(total, batches);
   }
   const auto first =
       samples.begin() + std::accumulate(counts.begin(), counts.begin() + rank, int64_t{0});

@@ -28,10 +28,9 @@ struct DealKey {
 };
 
 // The part of `rank`. The parts of all ranks are in proportion to their batches, have no sample in common and all together; each is
-// read in StepsFor(samples, batches) steps. Some are empty where there are fewer samples than workers; each has
-// `least` if there are enough.
+// read in StepsFor(samples, batches) steps. Some are empty where there are fewer samples than workers.
 std::vector<SampleId> Deal(std::vector<SampleId> samples, absl::Span<const int64_t> batches,
-                           Rank rank, const DealKey& key, int64_t least = 1);
+                           Rank rank, const DealKey& key);
 
 // Adds other samples of 0 .. total - 1, drawn for this rank, until the part has `count`, or all there are: its steps take so many,
 // and a worker without a part takes part in them.

@@ -15,6 +15,8 @@ namespace gg {
 class SampleWitness {
  public:
   virtual ~SampleWitness() = default;
+  // Before OnEntered: the samples of each step, by rank.
+  virtual void OnShared(absl::Span<const int64_t> samples) = 0;
   // The view goes on with `epoch`; those before are closed.
   virtual void OnEntered(uint64_t epoch) = 0;
   // An epoch begins, or goes on with what is not `known` to be read. `part`: by slot; slots beyond it only fill batches up.
