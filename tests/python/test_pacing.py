@@ -62,6 +62,7 @@ def schedule(worker, make, lr=0.1, bare=False):
         for _ in [0] if bare else job.epochs():
             for _ in loader:
                 seen.append((float(optimizer.param_groups[0]["lr"]), optimizer.param_groups[0]["momentum"]))
+                sum(weight.sum() for weight in optimizer.param_groups[0]["params"]).backward()
                 optimizer.step()
                 scheduler.step()
             decay.step()
@@ -106,6 +107,23 @@ def test_a_repeated_step_advances_the_schedule_only_once():
     make = SCHEDULERS["one-cycle"]
     planned = schedule(Worker(), make, bare=True)
     assert schedule(jumping(5, 4), make, bare=True) == planned[:6] + planned[5:]
+
+
+@pytest.mark.parametrize("comes_again", [True, False])
+@pytest.mark.parametrize("name", SCHEDULERS)
+def test_an_abandoned_step_comes_again_with_its_learning_rate(name, comes_again):
+    def abandon(worker):
+        worker.update_answer = "abandoned"
+
+    def continue_in_new_view(worker):
+        del worker.on[4], worker.on[5]
+        worker.new_view(1)
+        worker.update_answer = "ok"
+        worker.step -= comes_again
+
+    planned = schedule(Worker(), SCHEDULERS[name], bare=True)
+    seen = schedule(Worker(sync="gradients", on={4: abandon, 5: continue_in_new_view}), SCHEDULERS[name], bare=True)
+    assert seen == [pytest.approx(each) for each in planned[:5] + planned[5 - comes_again :]]
 
 
 class Linear:

@@ -55,6 +55,11 @@ class Paced:
     def counts(self) -> bool:
         return self._advancing_steps > 0
 
+    @property
+    def has_advanced(self) -> bool:
+        """Whether the script has advanced it in the present step so far."""
+        return any(gain > 0 for gain in self._gained().values())
+
     def begin_step(self) -> None:
         self._before = self._counters()
 

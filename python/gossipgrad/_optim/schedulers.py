@@ -85,6 +85,7 @@ class Schedulers:
         self._led: Counter[str] = Counter()  # steps in which a schedule without a count has changed the rate
         self._updated = False  # An optimizer has stepped in the present step.
         self._sees_updates = False
+        self._is_abandoned = False  # The present step's update is dropped, and the step comes again.
 
     @property
     def has_any(self) -> bool:
@@ -127,10 +128,19 @@ class Schedulers:
         self._updated = False
         for watched in self._watched:
             watched.begin_step()
-            if may_repeat:
-                watched.save()
         if may_repeat:
-            self._saved = copy.deepcopy([{k: group[k] for k in _SCHEDULED if k in group} for group in self._groups()])
+            self._save()
+
+    def _save(self) -> None:
+        for watched in self._watched:
+            watched.save()
+        self._saved = copy.deepcopy([{k: group[k] for k in _SCHEDULED if k in group} for group in self._groups()])
+
+    def abandon_step(self) -> None:
+        """Makes end_step() take this step back. Later would be too late: a new view hands one state to all workers."""
+        self._is_abandoned = True
+        if self._saved is None and not any(watched.has_advanced for watched in self._watched):
+            self._save()
 
     def watch_updates(self) -> None:
         """Lets make_up_for_skips() tell skipped steps from others. Without this call it does nothing."""
@@ -156,6 +166,10 @@ class Schedulers:
             counted = any(other.counts for other in self._watched if other.optimizer is own.optimizer)
             if not counted and any(now.get("lr") != then.get("lr") for now, then in self._changes(own.optimizer)):
                 self._led[type(own.schedule).__name__] += 1
+        if self._is_abandoned and self._saved is not None:
+            self._move(-1)
+            self.taken, self._drift, self._saved = self.taken - 1, self._drift - 1, None
+        self._is_abandoned = False
 
     def catch_up(self, position: int) -> None:
         """Before a framework saves them: after a loss, the last step may have stood for several."""

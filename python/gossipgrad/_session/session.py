@@ -74,6 +74,7 @@ class Session:
         self.knows_rank = False  # the script has read job.rank or job.seed, so its data may differ on purpose
         self.keeps_length = False  # The script relies on the length of each loop, which it asks for at its start.
         self.keeps_share = False  # Its loop would go wrong with another number of batches, even between two loops.
+        self.room: list[int] = []  # Of a loop whose length was told: its epoch, the batches left, and their size.
         self._steps = count()  # of this process, beside other workers
         self._collective_calls = CollectiveCalls(worker, lambda: self.state.replica)
         self.set_up_calls = SetUpCalls(worker.hello.get("set_up_results", ""))
@@ -521,6 +522,8 @@ class Session:
             keys["notes"] = notes
         if self._is_leaving:
             keys["leaving"] = True
+        if self.room:
+            keys["room"] = self.room
         if self.keeps_share or self.keeps_length:
             keys["resizes"] = "never" if self.keeps_share else "between_loops"
         answer = worker.request(keys, *answers, blob=self._gathers.settled())
@@ -593,6 +596,8 @@ class Session:
         if keys["op"] != "update":
             return self.worker.request(keys, "ok", "abandoned").keys
         answer = self._exchange(keys, "ok", "abandoned")
+        if answer.keys["op"] == "abandoned":
+            self.state.schedulers.abandon_step()
         if answer.blob:
             self.updates.noise.record(answer.blob)
         return answer.keys
