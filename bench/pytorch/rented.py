@@ -110,6 +110,7 @@ class Rented(Race):
             replay(run, changes, began)
             seconds = finish(run) - began
             result = {"steps": steps, "loss": run.evaluate(), "clock": seconds}
+            result["restarts"] = max(0, len(list(run.directory.glob("*.start"))) - 1)
             result |= disturbance(run, changes, seconds) if changes else {}
             show(f"{method.name}, {pool.name}" + (f", {run.tuning()}" if method is OURS else ""), result)
         return result

@@ -28,9 +28,9 @@ ENVIRONMENT = {
     "CUDA_VISIBLE_DEVICES": "",
 }
 RESTARTING = ("ddp", "ddp-fp16", "ggrun")
-# torchrun notices a loss after our lease of 3 s instead of 15 s, and waits 4 s for further machines instead of 30 s.
-# Its agents poll only once a second, so that a shorter wait misses some, which then cause another restart.
-RENDEZVOUS = "is_host=false,keep_alive_interval=1,keep_alive_max_attempt=3,last_call_timeout=4"
+# torchrun notices a loss after our lease of 3 s instead of 15 s, and waits 3 s for further machines instead of 30 s.
+# Its agents poll only once a second, so that a shorter wait may miss some, which then cause another restart.
+RENDEZVOUS = "is_host=false,keep_alive_interval=1,keep_alive_max_attempt=3,last_call_timeout=3"
 
 
 class Failed(Exception):
@@ -130,9 +130,9 @@ class Run:
             self.spawn(name, host, [*launcher, *program], **variables)
         elif self.recipe.library.startswith("elastic"):
             python, *program = self.script("train")
-            launcher = [python, "-m", "torch.distributed.run", f"--nnodes=1:{self.size}", "--max-restarts=1000"]
+            launcher = [python, str(Path(__file__).with_name("torchrun.py")), f"--nnodes=1:{self.size}"]
             launcher += ["--rdzv-backend=c10d", "--rdzv-id=bench", f"--rdzv-endpoint={self.result('rendezvous.json')}"]
-            launcher += [f"--rdzv-conf={RENDEZVOUS}", f"--local-addr={self.address(host)}"]
+            launcher += [f"--rdzv-conf={RENDEZVOUS}", f"--local-addr={self.address(host)}", "--max-restarts=1000"]
             # A shared store would keep the addresses of the last process group.
             variables = {"GOSSIPGRAD_LOCAL_RANK": str(slot), "TORCH_DISABLE_SHARE_RDZV_TCP_STORE": "1"}
             self.spawn(name, host, [*launcher, *program], **variables)

@@ -26,6 +26,7 @@ PARTS = {
             ("DDP's loss", "target", ".3f"),
             ("machines, mean", "machines", ".1f"),
             ("changes", "changes", ".0f"),
+            ("restarts", "restarts", ".0f"),
             ("steps lost a change", "steps_lost", ".1f"),
             ("seconds, composed", "composed", ".0f"),
             ("seconds by the clock", "clock", ".0f"),

@@ -205,6 +205,8 @@ class ElasticDdp(Ddp):
         elif not (self.directory / "complete").exists():
             time.sleep(TIMEOUT.total_seconds())  # The late machines make torchrun start this one again.
             raise TimeoutError("torchrun has not started all workers")
+        if os.environ["RANK"] == "0":
+            (self.directory / f"{os.getpid()}.start").touch()
         dist.init_process_group("gloo", "env://", TIMEOUT)
         slots = [0] * dist.get_world_size()
         dist.all_gather_object(slots, self.slot)
