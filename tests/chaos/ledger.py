@@ -23,7 +23,7 @@ CAUSES = (ONCE, FILLER, GONE, APART, RESTART, RING_TWICE, RING_UNREAD, LEFT, UNT
 
 @dataclasses.dataclass
 class Job:
-    """All workers have batches of one size."""
+    """`batch`: the largest that a worker may take."""
     samples: int
     epochs: int
     batch: int
@@ -54,24 +54,21 @@ class Ledger:
         self._require(not samples, place, epoch, f"{len(samples)} samples {what}, such as {samples.indices()[:3]}")
 
     def _due(self, stay, reading):
-        """How many samples it reads, fillers included: no more steps than are needed. In lock step all members take equally many;
-        with shares, each takes those of its own part, and at least one."""
-        left, batch = self.job.samples - len(reading.known), self.job.batch
-        if stay.shares and left:
-            return max(1, -(-len(reading.part) // batch)) * batch
-        return -(-left // (batch * stay.size)) * batch
+        """How many samples it reads, fillers included: all members take equally many steps, and no more than are needed."""
+        return -(-(self.job.samples - len(reading.known)) // sum(stay.batches)) * stay.batches[stay.rank]
 
-    def _part_sizes(self, stay, reading):
-        """(least, most)"""
-        left = self.job.samples - len(reading.known)
-        if not stay.shares:
-            share = left // stay.size + (stay.rank < left % stay.size)
-            return share, share
-        share, rest = divmod(left * stay.shares[stay.rank], sum(stay.shares))
-        # The others give to those whose share is below a batch, or in the rest of an epoch below a sample.
-        least = 1 if reading.known else min(self.job.batch, left // stay.size)
-        starved = sum(0 < left * each < least * sum(stay.shares) for each in stay.shares)
-        return max(0, share - least * starved), max(least, share + bool(rest))
+    def _parts(self, samples: int, batches: tuple[int, ...]) -> list[int]:
+        """Returns the sizes of the members' parts, as core/apportion.h defines them."""
+        if samples < len(batches):
+            return [int(rank < samples) for rank in range(len(batches))]
+        parts = [samples * batch // sum(batches) for batch in batches]
+        by_rest = sorted(range(len(batches)), key=lambda rank: -(samples * batches[rank] % sum(batches)))
+        for rank in by_rest[:samples - sum(parts)]:
+            parts[rank] += 1
+        while 0 in parts:
+            parts[parts.index(max(parts))] -= 1
+            parts[parts.index(0)] = 1
+        return parts
 
     def _rings(self, stay):
         return self.job.ring and stay.size > 1 and not stay.ring_paused
@@ -85,16 +82,18 @@ class Ledger:
             return []
         return [reading for epoch, reading in stay.readings.items() if epoch < before and not reading.known]
 
-    def _trade(self, size):
-        return min(self.job.batch, self.job.samples // size)
+    def _trade(self, stay):
+        return min(*stay.batches, *self._parts(self.job.samples, stay.batches))
 
     def _settled(self, stay, before):
         """Whether it has completed a trade for each step before that epoch."""
         earlier = self._on_ring(stay, before)
-        steps = sum(self._due(stay, reading) for reading in earlier) // self.job.batch
-        return sum(len(reading.taken) for reading in earlier) == steps * self._trade(stay.size)
+        steps = sum(self._due(stay, reading) for reading in earlier) // stay.batches[stay.rank]
+        return sum(len(reading.taken) for reading in earlier) == steps * self._trade(stay)
 
     def _check_stay(self, section, stay):
+        agreed = {other.batches for other in section.stays.values()} == {stay.batches}
+        self._require(agreed and max(stay.batches) <= self.job.batch, stay, stay.first, f"it divides a step as {stay.batches}")
         epochs = list(stay.readings)
         end = self.job.epochs + 1 if stay.finished else section.first + len(epochs)
         self._require(epochs == list(range(section.first, end)), stay, section.first, f"it has read epochs {epochs}")
@@ -105,20 +104,19 @@ class Ledger:
             self._check_reading(stay, epoch, reading)
             if stay.finished or epoch != epochs[-1]:
                 self._require(self._complete(stay, reading), stay, epoch, "it went on, and had not taken the steps that were due")
-            if not reading.known and not stay.shares:  # with shares, each epoch may be dealt again
+            if not reading.known:
                 if held is not None:
                     self._none(reading.part ^ held, stay, epoch, "have come or gone without a trade")
                 held = reading.part + reading.taken - reading.given
 
     def _check_reading(self, stay, epoch, reading):
-        least, most = self._part_sizes(stay, reading)
-        share = least if least == most else f"{least} to {most}"
-        self._require(least <= len(reading.part) <= most, stay, epoch, f"its part has {len(reading.part)} samples, not {share}")
+        share = self._parts(self.job.samples - len(reading.known), stay.batches)[stay.rank]
+        self._require(len(reading.part) == share, stay, epoch, f"its part has {len(reading.part)} samples, not {share}")
         if stay.ring_paused:
             self._none(reading.given + reading.taken, stay, epoch, "have travelled while the ring was paused")
         room = self._due(stay, reading) - len(reading.part)
         self._require(len(reading.fillers) <= room, stay, epoch, f"{len(reading.fillers)} fillers, where its batches have room for {room}")
-        self._require((len(reading.read) + len(reading.fillers)) % self.job.batch == 0, stay, epoch, "it has read no whole batches")
+        self._require((len(reading.read) + len(reading.fillers)) % stay.batches[stay.rank] == 0, stay, epoch, "it has read no whole batches")
         foreign, missed = reading.read - reading.part, reading.part - reading.read
         if not reading.known and not self._settled(stay, epoch):
             self._require(reading.troubled, stay, epoch, "it began before its trades were done, and did not say so")
@@ -183,7 +181,7 @@ class Ledger:
             taken = total(reading.taken for reading in self._on_ring(section.stays.get(rank), epoch))
             given = total(reading.given for reading in self._on_ring(section.stays.get((rank + 1) % section.size), epoch))
             ahead, behind = taken - given, given - taken
-            whole = all(len(samples) % self._trade(section.size) == 0 for samples in (ahead, behind))
+            whole = all(len(samples) % self._trade(next(iter(section.stays.values()))) == 0 for samples in (ahead, behind))
             self._require(whole, section, epoch, f"rank {rank} has taken other samples than its neighbour gave")
             twice, nowhere = twice + ahead, nowhere + behind
         return twice, nowhere

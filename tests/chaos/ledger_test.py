@@ -19,8 +19,9 @@ def text(samples):
     return ",".join([f"{sum(1 << int(sample) for sample in set(samples)):02x}", *again.elements()])
 
 
-def view(number, rank, size, epoch=1, message="job continues with other members", tuning=""):
+def view(number, rank, size, epoch=1, message="job continues with other members", tuning="", batches=None):
     return [{"message": message, "view": number, "rank": rank, "workers": size, "tuning": tuning},
+            {"message": "samples shared", "batches": batches or ",".join([str(BATCH)] * size)},
             {"message": "samples open", "section": 0, "epoch": epoch}]
 
 
@@ -124,35 +125,18 @@ class Ledger(unittest.TestCase):
         self.wrong(logs("40", "2340"), "other samples than its neighbour gave", epochs=2, ring=True)
         self.wrong(logs(trouble=[]), "did not say so", epochs=2, ring=True)
 
-    def test_with_shares_parts_and_steps_differ_and_all_is_read(self):
-        def logs(fast=None, slow=None, tuning="shares=64,9 ring=paused"):
-            return [begin(0) + view(2, 0, 2, tuning=tuning) + (fast or reads(1, "0123456", fillers="0")) + FINISHED,
-                    begin(1) + view(2, 1, 2, tuning=tuning) + (slow or reads(1, "7", fillers="1")) + FINISHED]
+    def test_with_shares_parts_and_batches_differ_and_all_is_read(self):
+        def logs(fast=None, slow=None, batches=("2,1", "2,1")):
+            return [begin(0) + view(2, 0, 2, batches=batches[0]) + (fast or reads(1, "01234", fillers="0")) + FINISHED,
+                    begin(1) + view(2, 1, 2, batches=batches[1]) + (slow or reads(1, "567")) + FINISHED]
 
-        self.exact(logs(), {ledger.ONCE: 8, ledger.FILLER: 2}, ring=True)
-        self.wrong(logs(tuning=""), "its part has 7 samples, not 4")
-        self.wrong(logs(tuning="shares=64,32"), "its part has 7 samples, not 5 to 6")
-        self.wrong(logs(fast=reads(1, "0123456", "012345")), "had not taken the steps that were due")
-        self.wrong(logs(slow=reads(1, "6", fillers="1")), "1 samples were read by nobody, such as [7]")
-        self.wrong(logs(slow=reads(1, "7", fillers="123")), "have room for 1")
-        self.exact(logs(reads(1, ALL), reads(1, "", fillers="01"), "shares=64,1"), {ledger.ONCE: 8, ledger.FILLER: 2})
-
-    def test_with_shares_a_member_may_be_epochs_ahead_and_the_other_is_not_forgotten(self):
-        tuning = "shares=64,64 ring=paused"
-        fast = begin(0) + view(2, 0, 2, tuning=tuning) + reads(1, "0123") + reads(2, "4567") + reads(3, "0123", "01")
-        slow = begin(1) + view(2, 1, 2, tuning=tuning) + reads(1, "4567", "45")
-
-        def rest(rank, first, parts):
-            known = ("012345", "4567", "01")
-            epochs = [reads(epoch, part, known=known[epoch - 1], fillers=filler) for epoch, (part, filler) in enumerate(parts, 1)]
-            return view(3, rank, 2, first) + sum(epochs[first - 1:], []) + FINISHED
-
-        def logs(first):
-            return [fast + rest(0, first, [("6", "0"), ("01", ""), ("234", "2")]), slow + rest(1, first, [("7", "0"), ("23", ""), ("567", "5")])]
-
-        found = judge(logs(1), epochs=3, ring=True)
-        self.assertEqual((found.problems, found.totals), ([], {ledger.ONCE: 24, ledger.FILLER: 4}))
-        self.wrong(logs(2), "not gone back to", epochs=3, ring=True)
+        self.exact(logs(), {ledger.ONCE: 8, ledger.FILLER: 1})
+        self.wrong(logs(batches=("2,2", "2,2")), "its part has 5 samples, not 4")
+        self.wrong(logs(batches=("2,1", "2,2")), "it divides a step as (2, 2)")
+        self.wrong(logs(batches=("5,3", "5,3")), "it divides a step as (5, 3)")
+        self.wrong(logs(fast=reads(1, "01234", "0123")), "had not taken the steps that were due")
+        self.wrong(logs(slow=reads(1, "456")), "1 samples were read by nobody, such as [7]")
+        self.wrong(logs(slow=reads(1, "567", fillers="1")), "have room for 0")
 
     def test_a_paused_ring_moves_no_sample(self):
         def logs(second="0123", **trade):

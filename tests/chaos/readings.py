@@ -33,13 +33,13 @@ class Worker:
 @dataclasses.dataclass(eq=False)
 class Stay:
     """Of one worker in one section. `key`: (view, section). `first`: the epoch that it began with. `readings`: by epoch.
-    `shares`: by rank, of a view without waits; else none. `ring_paused`: the view keeps samples with their workers."""
+    `batches`: the samples of a step, by rank. `ring_paused`: the view keeps samples with their workers."""
     worker: Worker
     key: tuple
     rank: int
     size: int
     first: int
-    shares: tuple
+    batches: tuple
     ring_paused: bool
     readings: dict = dataclasses.field(default_factory=dict)
     troubled: bool = False
@@ -71,8 +71,7 @@ def sections(records_of):
             if message in ("job assigned", "job continues with other members"):
                 view, rank, size = (int(record[field]) for field in ("view", "rank", "workers"))
                 tuning = dict(word.partition("=")[::2] for word in record.get("tuning", "").split())
-                shares = tuple(map(int, tuning["shares"].split(","))) if "shares" in tuning else ()
-                ring_paused = bool(shares) or tuning.get("ring") == "paused"
+                ring_paused = tuning.get("ring") == "paused"
                 if rank >= 0:  # else it is to join a later one
                     members[view].append(worker)
             elif message == "job running":
@@ -80,8 +79,10 @@ def sections(records_of):
             elif message in ("samples restored", "samples inherited"):
                 pairs = (each.split(":") for each in record["epochs"].split())
                 getattr(worker, message.split()[1])[view] = {int(epoch): Bag.parse(text) for epoch, text in pairs}
+            elif message == "samples shared":
+                batches = tuple(map(int, record["batches"].split(",")))
             elif message == "samples open":
-                stay = Stay(worker, (view, int(record["section"])), rank, size, int(record["epoch"]), shares, ring_paused)
+                stay = Stay(worker, (view, int(record["section"])), rank, size, int(record["epoch"]), batches, ring_paused)
                 stays[stay.key][rank] = stay
                 worker.stays.append(stay)
             elif message == "samples dealt":

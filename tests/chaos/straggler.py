@@ -27,7 +27,7 @@ def run(args, folder):
     with target.Target(folder, args.programs, folder / "cache") as cluster:
         cluster.start_coordinator()
         for number in range(WORKERS):
-            cluster.add_worker(f"step=sleep({STEP_MILLISECONDS * (FACTOR if number == SLOW_WORKER else 1)})")
+            cluster.add_worker(f"sample=sleep({STEP_MILLISECONDS / BATCH * (FACTOR if number == SLOW_WORKER else 1)})")
         cluster.submit(settings)
         deadline = time.monotonic() + seconds * args.programs.slow
         while (status := cluster.job() or {}).get("state") not in trial.OVER and time.monotonic() < deadline:
@@ -36,10 +36,10 @@ def run(args, folder):
         raise target.Broken(f"{status.get('state')}, not Succeeded: {status.get('reason')}; logs: {folder}")
     found = audit.judge(folder, job)
     problems = found.problems + [f"epoch {epoch}: {len(samples)} samples are {cause}" for epoch, cause, samples in found.unread]
-    named = [event for event in status["events"] if event["reason"] == "Straggler"]
-    if f"w{SLOW_WORKER}" not in (event["worker"] for event in named):
-        problems.append(f"w{SLOW_WORKER} was not named as a straggler")
+    named = [event for event in status["events"] if event["reason"] in ("Shares", "SetAside", "Straggler")]
     messages = [event["message"] for event in named]
+    if not any(f"w{SLOW_WORKER}" in message for message in messages):
+        problems.append(f"no event names w{SLOW_WORKER} as slow")
     if args.output == "json":
         print(json.dumps({"named": messages, "samples": found.totals, "problems": problems, "logs": str(folder)}, indent=2))
     else:

@@ -22,6 +22,7 @@ struct Case {
   std::vector<int64_t> input;
   double dropout = 0;
   DataType precision = DataType::kFloat32;
+  int64_t later_rows = 0;  // unless 0, as many steps follow with this batch size
 };
 
 struct Outcome {
@@ -63,9 +64,13 @@ Outcome Train(const Case& c, Device& device) {
   Network& net = **made;
   ParamArena& arena = net.arena();
   const SgdParams sgd = {.learning_rate = 0.002f, .momentum = 0, .weight_decay = 0};
-  const std::vector<int32_t> labels = {2, 4};
-  std::vector<float> x(static_cast<size_t>(kRows * c.input[0] * c.input[1] * c.input[2]));
-  for (uint64_t step = 0; step < kStepsCaptured; ++step) {
+  std::vector<int32_t> labels = {2, 4};
+  for (uint64_t step = 0; step < (c.later_rows > 0 ? 2 : 1) * kStepsCaptured; ++step) {
+    if (step == kStepsCaptured) {
+      EXPECT_EQ(net.SetBatchSize(c.later_rows), absl::OkStatus());
+      labels.resize(static_cast<size_t>(c.later_rows));
+    }
+    std::vector<float> x(labels.size() * static_cast<size_t>(network.input.floats()));
     Rng rng(3, "images", step);
     for (float& v : x) v = rng.Normal();
     auto loss = net.Forward(step, x, labels, [](BlockIndex) { return absl::OkStatus(); });
@@ -86,10 +91,10 @@ Outcome Train(const Case& c, Device& device) {
 }
 
 TEST(CaptureTest, ACapturedStepHasTheSameBits) {
-  const Case cases[] = {{"lenet", {1, 16, 16}},
+  const Case cases[] = {{"lenet", {1, 16, 16}, 0, DataType::kFloat32, 1},
                         {"lenet-bn", {1, 16, 16}, 0, DataType::kFloat16},
                         {"cifarnet-full", {3, 12, 12}},
-                        {"mlp", {1, 4, 4}, 0.5},
+                        {"mlp", {1, 4, 4}, 0.5, DataType::kFloat32, 7},
                         {"mlp", {1, 4, 4}, 0.5, DataType::kBfloat16},
                         {"resnet20", {3, 8, 8}}};
   for (const Case& c : cases) {

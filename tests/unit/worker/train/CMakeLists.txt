@@ -3,7 +3,7 @@ gg_test(worker_train_test SRCS all_gather_test.cc batch_shares_test.cc checkpoin
         DEPS core/metrics worker/engine worker/nn worker/optim tests/support/inproc kernels/reference kernels/registry LABELS unit)
 target_link_libraries(worker_train_test PRIVATE gg_test_network)
 gg_test(worker_train_trainer_test
-        SRCS hybrid_test.cc trainer_bits_test.cc trainer_jobs.cc trainer_scale_test.cc trainer_test.cc view_change_test.cc view_jobs.cc
+        SRCS engine_shares_test.cc hybrid_test.cc trainer_bits_test.cc trainer_jobs.cc trainer_scale_test.cc trainer_test.cc view_change_test.cc view_jobs.cc
         DEPS worker/engine worker/nn/models worker/data/formats/registry tests/support/inproc kernels/reference kernels/registry
         LABELS unit TIMEOUT 600)
 if(GG_HAVE_CUDA)

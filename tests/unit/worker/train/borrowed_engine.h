@@ -27,10 +27,12 @@ class BorrowedEngine final : public Workload {
   ParamArena& arena() override { return parts_.network->arena(); }
   Stream& stream() override { return parts_.network->stream(); }
   int64_t samples() const override { return parts_.train->size(); }
-  int64_t batch_size() const override { return parts_.network->batch_size(); }
+  int64_t batch_size() const override { return parts_.network->full_batch_size(); }
+  ShareRule share_rule() const override { return {.least_batch = 1}; }
+  absl::Status TakeShare(int64_t samples) override { return parts_.network->SetBatchSize(samples); }
   WorkloadFacts facts() const override { return {}; }
-  absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& batches) const override {
-    return PlanEngine(spec_, *parts_.train, *parts_.test, batches);
+  absl::StatusOr<TrainingPlan> Plan(const std::vector<int64_t>& samples) const override {
+    return PlanEngine(spec_, *parts_.train, *parts_.test, samples);
   }
   absl::StatusOr<std::unique_ptr<Stepper>> MakeStepper(const StepperContext& context) override {
     return MakeEngineStepper(parts_, context);

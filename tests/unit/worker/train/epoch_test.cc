@@ -35,6 +35,7 @@ class SilentReporter : public Reporter {
 // Follows what a worker holds from trade to trade.
 class FollowingWitness : public SampleWitness {
  public:
+  void OnShared(absl::Span<const int64_t>) override {}
   void OnEntered(uint64_t epoch) override { EXPECT_EQ(epoch, 0u); }
   void OnDealt(uint64_t epoch, const SampleSet& known, absl::Span<const SampleId> part) override {
     EXPECT_EQ(epoch, ended);

@@ -21,7 +21,8 @@ namespace gg {
 // A network of one small block that writes down what it is shown; a sample's label is its number.
 class ReadingNetwork final : public Network {
  public:
-  ReadingNetwork(Device& device, int64_t batch_size) : batch_size_(batch_size) {
+  ReadingNetwork(Device& device, int64_t batch_size)
+      : full_batch_size_(batch_size), batch_size_(batch_size) {
     TensorInfo tensor;
     tensor.name = "weight";
     tensor.shape = {4};
@@ -34,9 +35,15 @@ class ReadingNetwork final : public Network {
   ParamArena& arena() override { return *arena_; }
   Stream& stream() override { return *stream_; }
   int64_t batch_size() const override { return batch_size_; }
+  int64_t full_batch_size() const override { return full_batch_size_; }
+  absl::Status SetBatchSize(int64_t samples) override {
+    batch_size_ = samples;
+    return absl::OkStatus();
+  }
   absl::StatusOr<LossResult> Forward(uint64_t step, ConstFlat x, Targets targets,
                                      BlockNeeded needed) override {
     const absl::Span<const int32_t> labels = targets.labels;
+    EXPECT_EQ(std::ssize(labels), batch_size_);
     if (absl::Status status = needed(0); !status.ok()) return status;
     for (size_t i = 0; i < labels.size(); ++i) {
       // The pixels belong to the label: a sample is never torn.
@@ -59,7 +66,8 @@ class ReadingNetwork final : public Network {
   std::vector<uint64_t> steps;  // in which each of them was
 
  private:
-  const int64_t batch_size_;
+  const int64_t full_batch_size_;
+  int64_t batch_size_;
   std::unique_ptr<ParamArena> arena_;
   std::unique_ptr<Stream> stream_;
 };

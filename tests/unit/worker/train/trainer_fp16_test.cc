@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "tests/unit/worker/train/trainer_jobs.h"
 
@@ -37,6 +38,16 @@ TEST(TrainerFp16, LearnsWhatFp32Learns) {
       }
     }
   }
+}
+
+TEST(TrainerFp16, WeighsUnequalSharesAsFp32DoesOnTheCpu) {
+  JobSpec spec = SmallJob();
+  spec.exchange.algorithm = "allreduce";
+  const std::vector<int64_t> shares = {1024, 256};
+  const auto full = RunJob(spec, 2, {}, nullptr, shares);
+  spec.train.precision = "fp16";
+  const auto half = RunJob(spec, 2, {}, Capturing, shares);
+  EXPECT_THAT(half[1].weights, testing::Pointwise(testing::FloatNear(0.005f), full[1].weights));
 }
 
 }  // namespace

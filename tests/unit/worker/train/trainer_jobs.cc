@@ -53,7 +53,8 @@ std::unique_ptr<Network> Build(Device& device, const JobSpec& spec, Rank rank,
 }
 
 void RunOne(const JobSpec& spec, const Data& data, Rank rank, int size, PeerGroup* group,
-            WorkerRun& run, const std::vector<int64_t>& batches) {
+            WorkerRun& run, const std::vector<int64_t>& batches,
+            const std::vector<int64_t>& shares) {
   if (run.device == nullptr) {
     const std::string& wanted = spec.workers.device;
     auto device = MakeDevice(wanted == "auto" ? run.device_name : wanted,
@@ -68,6 +69,7 @@ void RunOne(const JobSpec& spec, const Data& data, Rank rank, int size, PeerGrou
   context.view.size = size;
   context.view.rank = rank;
   context.view.batches = batches;
+  context.view.tuning.shares = shares;
   context.workload = &engine;
   context.view.group = group;
   context.view.clock = &RealClock();
@@ -87,7 +89,7 @@ void RunOne(const JobSpec& spec, const Data& data, Rank rank, int size, PeerGrou
 }
 
 std::vector<WorkerRun> RunJob(const JobSpec& spec, int size, const std::vector<int64_t>& batches,
-                              const MakeDeviceOf& device_of) {
+                              const MakeDeviceOf& device_of, const std::vector<int64_t>& shares) {
   std::vector<WorkerRun> runs(static_cast<size_t>(size));
   for (Rank r = 0; device_of != nullptr && r < size; ++r) {
     runs[static_cast<size_t>(r)].device = device_of(r);
@@ -95,7 +97,7 @@ std::vector<WorkerRun> RunJob(const JobSpec& spec, int size, const std::vector<i
   const Data data = Load(spec);
   InprocPeers peers(size);
   peers.Run([&](Rank r) {
-    RunOne(spec, data, r, size, &peers.group(r), runs[static_cast<size_t>(r)], batches);
+    RunOne(spec, data, r, size, &peers.group(r), runs[static_cast<size_t>(r)], batches, shares);
   });
   for (const WorkerRun& run : runs) EXPECT_TRUE(run.status.ok()) << run.status;
   return runs;

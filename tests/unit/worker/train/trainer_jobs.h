@@ -68,14 +68,16 @@ std::unique_ptr<Network> Build(Device& device, const JobSpec& spec, Rank rank,
 
 // One worker of a job of `size`; `group` may be null for a job of one. On run.device, or the reference device where that is null.
 void RunOne(const JobSpec& spec, const Data& data, Rank rank, int size, PeerGroup* group,
-            WorkerRun& run, const std::vector<int64_t>& batches = {});
+            WorkerRun& run, const std::vector<int64_t>& batches = {},
+            const std::vector<int64_t>& shares = {});
 
 using MakeDeviceOf = std::function<std::unique_ptr<Device>(Rank)>;
 
 // By rank. A failure of the test where a worker fails. Without `device_of` all have the reference device.
 std::vector<WorkerRun> RunJob(const JobSpec& spec, int size,
                               const std::vector<int64_t>& batches = {},
-                              const MakeDeviceOf& device_of = nullptr);
+                              const MakeDeviceOf& device_of = nullptr,
+                              const std::vector<int64_t>& shares = {});
 
 }  // namespace gg
 

@@ -172,6 +172,7 @@ TEST(Trainer, UnequalBatchesEndTheirEpochsTogetherAndInOneModel) {
   JobSpec spec = SmallJob();
   spec.exchange.algorithm = "cocod";
   spec.data.exchange = "none";
+  spec.exchange.proportional_batches = true;
   const std::vector<int64_t> batches = {30, 2, 16};
   const auto runs = RunJob(spec, 3, batches);
   const uint64_t steps = 3 * 6;  // 256 samples in steps of 48

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Jobs that lose a worker in the middle of an epoch, go on, and take another one in: by every method and schedule.
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>
 #include <functional>
 #include <map>
 #include <ostream>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -135,44 +137,26 @@ TEST_P(ViewChange, ThoseWhoGoOnReadEverySampleOfEveryEpoch) {
   ExpectWholeEpochs(job, workers);
 }
 
-TEST(TunedViews, DivideTheSamplesByShareAndReadEachOncePerEpoch) {
+TEST(TunedViews, DivideEachStepByShareAndReadEachSampleOncePerEpoch) {
   ViewJob job = ReadingJob();
+  job.spec.data.exchange = "ring";
   job.changes = {{.after_steps = 20, .tuning = {.shares = {64, 64, 16, 64}, .encoding = "int8"}}};
   const auto workers = RunViews(job);
   ASSERT_FALSE(HasFailure());
-  std::map<int32_t, int> times;
   for (const auto& worker : workers) {
     EXPECT_TRUE(worker->finished) << worker->status;
-    EXPECT_EQ(worker->result.steps, 5u * 15u);
+    EXPECT_EQ(worker->result.steps, 5u * 19u);  // 240 samples in steps of 13
     EXPECT_EQ(worker->result.model_checksum, workers[0]->result.model_checksum);
-    for (const int32_t id : static_cast<ReadingNetwork&>(*worker->network).read) ++times[id];
+    EXPECT_THAT(worker->recorder.troubles, testing::IsEmpty());
   }
-  ASSERT_EQ(times.size(), 240u);
-  int more = 0;
-  for (const auto& [id, count] : times) {
-    EXPECT_GE(count, 5) << "sample " << id;
-    more += count - 5;
-  }
-  EXPECT_LE(more, 5 * 4 * 3);  // last batches are filled up
-  // The last epoch: 74 and 18 samples, in whole batches.
-  const auto& fast = static_cast<ReadingNetwork&>(*workers[0]->network);
+  ExpectWholeEpochs(job, workers);
+  // The slow worker owns 18 samples at a time, and the ring brings it others for each epoch.
   const auto& slow = static_cast<ReadingNetwork&>(*workers[2]->network);
-  EXPECT_EQ(fast.steps.back() + 1, 5u * 19u);
-  EXPECT_EQ(slow.steps.back() + 1, 5u * 5u);
+  EXPECT_EQ(slow.batch_size(), 1);
+  EXPECT_GT(std::set(slow.read.end() - 2 * 19, slow.read.end()).size(), 30u);
 }
 
-TEST(TunedViews, ReportNoPartnerOfALargerView) {
-  ViewJob job = ReadingJob();
-  job.changes = {{.after_steps = 20, .dies = 0, .tuning = {.shares = {64, 16, 64}}}};
-  const auto workers = RunViews(job);
-  ASSERT_FALSE(HasFailure());
-  for (const size_t number : {1u, 2u, 3u}) {
-    EXPECT_TRUE(workers[number]->finished) << workers[number]->status;
-    EXPECT_FALSE(workers[number]->recorder.progress.back().pairing.has_value());
-  }
-}
-
-TEST(TunedViews, LeaveNoSampleUnreadWhenSharesChangeAndLockStepReturns) {
+TEST(TunedViews, LeaveNoSampleUnreadWhenSharesComeChangeAndGo) {
   ViewJob job = ReadingJob();
   job.spec.train.epochs = 30;
   job.changes = {{.after_steps = 7, .tuning = {.shares = {64, 1, 64, 30}}},
@@ -395,6 +379,7 @@ TEST(ViewChanges, BatchesOfDifferentSizesStayWithTheirWorkers) {
   ViewJob job = ReadingJob();
   job.spec.exchange.algorithm = "cocod";
   job.spec.data.exchange = "none";
+  job.spec.exchange.proportional_batches = true;
   job.batches = {7, 1, 5, 3};
   job.changes = {{.after_steps = 20, .dies = 1}};
   const auto workers = RunViews(job);
