@@ -43,7 +43,7 @@ PACE_JOB = {
 EXAMPLE = ROOT / "examples/fashion-lenet.yaml"
 SAMPLES, BATCH = 60000, 64  # of the example
 SPEEDS = (1, 1, 0.7, 0.5)
-SLEEP_MS = 60  # in each step at speed 1, so that two cores are mostly idle
+SLEEP_MS = 60  # for a full batch at speed 1, so that two cores are mostly idle
 
 
 @dataclasses.dataclass(frozen=True)
@@ -101,12 +101,12 @@ def training(
     file: Path | None,
     sleeps_ms: Sequence[int] = (),
 ) -> Iterator[Any]:
-    """A cluster with default timeouts, whose job is running. `sleeps_ms`: in each step, by worker."""
+    """A cluster with default timeouts, whose job is running. `sleeps_ms`: for a full batch, by worker."""
     programs = target.Programs(options.bin.resolve(), options.bin.resolve())
     with target.Target(directory, programs, directory / "cache") as cluster:
         cluster.start_coordinator(timeouts=())
         for worker in range(case["workers"]):
-            cluster.add_worker(f"step=sleep({sleeps_ms[worker]})" if sleeps_ms else "")
+            cluster.add_worker(f"sample=sleep({sleeps_ms[worker] / BATCH})" if sleeps_ms else "")
         size = {"workers.min": case["workers"], "workers.max": case["workers"], "workers.threads": 1}
         cluster.submit({**settings, **size, "train.seed": case["seed"]}, file)
         await_state(cluster, "Running", lambda: time.sleep(0.1))
@@ -128,7 +128,7 @@ def measure_pace(options: argparse.Namespace, directory: Path, case: Run) -> Run
     if not pace(*before):
         raise target.Broken("the job took no step before the fault")
     named = [
-        (event["worker"], logs.moment(event["time"]) - began) for event in events if event["reason"] == "Straggler"
+        (event["worker"], logs.moment(event["time"]) - began) for event in events if event["reason"] in ("Straggler", "SetAside")
     ]
     victim = list(cluster.workers)[-1]
     wrong = sorted({worker for worker, _ in named} - {victim})
@@ -158,7 +158,7 @@ def measure_accuracy(options: argparse.Namespace, directory: Path, case: Run, sl
         "accuracy": 100 * result["test_accuracy"],
         "seconds": result["train_seconds"],
         "job_seconds": first["Succeeded"] - first["Running"],
-        "shares_seconds": results.difference(first.get("NoWait"), first["Running"]),
+        "shares_seconds": results.difference(first.get("Shares"), first["Running"]),
         "read": found.totals[ledger.ONCE],
         "again": sum(count for cause, count in found.totals.items() if cause.startswith("again")),
         "unread": sum(len(samples) for _, _, samples in found.unread),
@@ -181,7 +181,7 @@ def measure_unequal(options: argparse.Namespace, directory: Path, case: Run) -> 
         "sleeps_ms": sleeps_ms,
         "of_sum": SAMPLES * case["epochs"] / unequal["job_seconds"] / (alone * sum(SPEEDS)),
         "change": unequal["accuracy"] - equal["accuracy"],
-        "remark": "" if equal["shares_seconds"] is None else "equal workers left lock step",
+        "remark": "" if equal["shares_seconds"] is None else "equal workers got shares",
     }
 
 
