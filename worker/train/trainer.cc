@@ -104,8 +104,8 @@ Trainer::Trainer(TrainerContext context, TrainingPlan plan)
       exchange_seed_(resumed() ? Rng(view_.spec.train.seed, "view", turn_).NextU64()
                                : view_.spec.train.seed),
       phases_(*view_.clock, c_.carried.phases),
-      meter_(*view_.clock, *view_.reporter, plan_.total_steps, batch_, exchange_seed_, c_.paused,
-             c_.core_wait),
+      meter_(*view_.clock, *view_.reporter, plan_.total_steps, draws_own_batches_ ? 1 : batch_,
+             exchange_seed_, c_.paused, c_.core_wait),
       state_(c_.carried) {
   state_.exchange.met.reset();  // its ranks are those of the last view
   state_.standing.batches = {view_.batches[static_cast<size_t>(view_.rank)]};
@@ -376,7 +376,7 @@ Trainer::Exit Trainer::TrainEpoch(uint64_t begin, uint64_t end) {
 }
 
 Sharing Trainer::OwnSharing() const {
-  if (!stepper_->TakesOtherShares()) return {};
+  if (!stepper_->TakesOtherShares()) return {.samples = batch_};  // No batch, so no other share.
   return {.samples = batch_,
           .batch = view_.batches[static_cast<size_t>(view_.rank)],
           .rule = c_.workload->share_rule(),
