@@ -20,6 +20,7 @@ from gossipgrad._replica.model import Overrides
 from gossipgrad._session.session import Session
 
 TIMEOUT_SECONDS = 60
+_KEYS_OF_NEXT = {"op", "logged", "learning_rate", "data_seconds", "due"}
 
 
 class Gone(Exception):
@@ -242,7 +243,7 @@ class Worker:
         while True:
             keys, _ = self._receive()
             if keys["op"] in ("next", "finish"):
-                assert keys.keys() - {"warnings", "resizes"} == {"op", "logged", "learning_rate", "data_seconds", "due"}
+                assert keys.keys() - {"warnings", "resizes", "room"} == _KEYS_OF_NEXT
                 return keys["op"] == "next"
             if keys["op"] == "update":
                 assert may_update

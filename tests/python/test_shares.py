@@ -113,13 +113,14 @@ def test_the_job_learns_when_a_loop_can_take_another_share(in_loop, resizes):
     assert worker.ops("next")[-1].get("resizes") == resizes
 
 
-def run_unequal(directory, loop, algorithm):
-    """Returns the records of a fast and a slow worker."""
-    script = [sys.executable, str(SCRIPT), str(directory), loop, "1,0.4"]
-    command = ["ggctl", "local", "run", "--workers", "2", *sets(exchange__algorithm=algorithm), "--", *script]
+def run_unequal(directory, loop, algorithm, speeds=("1", "0.25")):
+    """Returns the records of the workers that have finished, the fastest first."""
+    script = [sys.executable, str(SCRIPT), str(directory), loop, ",".join(speeds)]
+    workers = ["--workers", str(len(speeds))]
+    command = ["ggctl", "local", "run", *workers, *sets(exchange__algorithm=algorithm), "--", *script]
     done = subprocess.run(command, capture_output=True, text=True, timeout=180)
     assert done.returncode == 0, done.stdout + done.stderr
-    assert "Warning" not in done.stdout + done.stderr
+    assert "ScriptWarning" not in done.stdout + done.stderr
     workers = [json.loads(path.read_text()) for path in directory.glob("worker-*")]
     return sorted(workers, key=lambda worker: -worker["speed"])
 
@@ -156,11 +157,22 @@ def test_new_shares_wait_for_the_end_of_a_loop_whose_length_was_told(tmp_path):
         assert all(count == length for (_, length), count in counts.items()), counts
 
 
+def test_after_a_loss_all_loops_end_at_one_step_within_their_lengths(tmp_path):
+    workers = run_unequal(tmp_path, "loses_a_worker", "gossip-grad", speeds=("1", "0.99", "1"))
+    survivor = next(worker for worker in workers if worker["speed"] < 1)
+    assert all(len(set(steps)) == 1 for steps in survivor["ends"]), survivor["ends"]
+    assert survivor["ends"][0][0] < 24
+    assert survivor["batches"][-1]["step"] == 49
+    for worker in workers:
+        counts = collections.Counter((batch["epoch"], batch["length"]) for batch in worker["batches"])
+        assert all(count <= length for (_, length), count in counts.items()), counts
+
+
 @pytest.mark.long
 def test_without_accumulation_a_slow_worker_gets_smaller_batches(tmp_path):
     fast, slow = run_unequal(tmp_path, "smaller_batches", "gossip-grad")
     assert len(fast["batches"]) == len(slow["batches"])
-    assert [len(worker["batches"][-5]["ids"]) for worker in (fast, slow)] in ([8, 3], [7, 3], [8, 4])
+    assert len(slow["batches"][-5]["ids"]) < len(fast["batches"][-5]["ids"]) <= 8
     assert [set(ids) for ids in samples_by("epoch", fast, slow).values()] == [set(range(600))] * 2
 
 

@@ -9,7 +9,7 @@ gg_library(worker/script
        replica/script_replica.cc replica/script_signs.cc replica/shared_arena.cc replica/shared_slots.cc
        collectives/early_stop.cc collectives/meetings.cc collectives/progress_gossip.cc
        collectives/repeated_calls.cc collectives/script_collectives.cc collectives/state_feed.cc
-       samples/epoch_deal.cc samples/sample_ledger.cc samples/shard_reader.cc
+       samples/epoch_deal.cc samples/loop_end.cc samples/sample_ledger.cc samples/shard_reader.cc
   DEPS core platform core/spec core/metrics kernels model worker/arena worker/samples worker/transport worker/collective
        worker/exchange worker/elastic worker/train
   ABSL status statusor strings span time function_ref

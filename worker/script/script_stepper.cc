@@ -108,7 +108,7 @@ class ScriptStepper final : public Stepper {
     GG_RETURN_IF_ERROR(
         shared_.interrupted);  // after the last epoch, which is reported all the same
     if (std::exchange(shared_.exchange, &exchange) == nullptr) Enter();
-    const EpochShare share = reader_.BeginEpoch(epoch);
+    GG_ASSIGN_OR_RETURN(const EpochShare share, reader_.BeginEpoch(epoch));
     if (round_end_.has_value() && share.steps == 0) GG_RETURN_IF_ERROR(round_end_->Run());
     return share;
   }

@@ -212,12 +212,19 @@ class Loader:
             return self._pending
         if self._global_batch and self._session.phase is Phase.IN_STEP and not self._is_followed:
             self._session.keeps_share = True  # It counts the batches of a step itself.
+        self._session.room = self._room()
         answer = self._session.next()
         if answer.keys["op"] == "step":
             self._pending, loop = answer, self._loop
             if self._shard.deal(answer, bool(loop and loop.held)) and loop:
                 loop.held = deque([False] * len(loop.held))
         return answer
+
+    def _room(self) -> list[int]:
+        if not (self._global_batch and self._loop and self._promised is not None and self._has_next_loop()):
+            return []
+        left = max(0, self._promised - self._loop.taken)
+        return [self._session.state.epoch, left, self.batch_size * self._worker.group.size]
 
     def _begin_loop(self) -> _Loop:
         if not self._in_epochs:
@@ -256,7 +263,7 @@ class Loader:
             else:
                 while loop.held:  # it was no prefetcher after all
                     self._begin_held(loop)
-                if not self._continues(loop) or (not loop.in_step and self._exceeds(loop.taken + self._next_batches())):
+                if not self._continues(loop) or (not loop.in_step and self._is_full(loop)):
                     self._end_loop()
                     return
                 self._begin_batch(loop)
@@ -267,8 +274,10 @@ class Loader:
             loop.taken += 1
             yield batch
 
-    def _next_batches(self) -> int:
-        return min(self._shard.step_batches, self._shard.batches_left)
+    def _is_full(self, loop: _Loop) -> bool:
+        """Returns whether the pending step would make the loop longer than it was told, on any worker."""
+        ends_for_all = self._next().keys.pop("ends_loop", False) and self._has_next_loop()
+        return ends_for_all or self._exceeds(loop.taken + min(self._shard.step_batches, self._shard.batches_left))
 
     def _fetch_ahead(self, loop: _Loop) -> Any:
         shard = self._shard
@@ -326,6 +335,8 @@ class Loader:
             raise JobError(f"gg-worker began step {clock.step} without samples for it")
         if not clock.in_rounds:
             left = keys.get("left", shard.left * self._worker.size)
+            if self._global_batch:  # A lost worker's samples, which this step makes up, must not set a schedule back.
+                left = min(left, shard.samples - keys["step"] % keys["steps_per_epoch"] * shard.view_samples)
             epochs = shard.epoch + max(0.0, 1 - left / shard.samples)
             clock.progress = max(clock.progress, epochs / clock.plan["epochs"])
         return shard.begin_step()

@@ -69,6 +69,7 @@ class Request(Plan, total=False):
     has_room: bool
     has_rare_rows: bool
     leaving: bool
+    room: list[int]
     resizes: Literal["between_loops", "never"]
     notes: str
     # listen and next of an unchanged DDP program
@@ -159,6 +160,7 @@ class Message(Hello, total=False):
     view_samples: int
     step_samples: int
     left: int
+    ends_loop: bool
     bucket: int
     matched_workers: float
     unmixed_workers: float

@@ -7,6 +7,7 @@ unequal.py OUT LOOP SPEEDS, where LOOP is one of `LOOPS` and SPEEDS has a number
 import json
 import os
 import pathlib
+import signal
 import sys
 import time
 
@@ -16,7 +17,7 @@ import gossipgrad
 
 SAMPLES, GLOBAL_BATCH, EPOCHS = 600, 24, 2
 SECONDS_PER_SAMPLE = 0.008
-LOOPS = ("accumulating", "told_length", "smaller_batches", "own_data")
+LOOPS = ("accumulating", "told_length", "smaller_batches", "own_data", "loses_a_worker")
 
 
 def make():
@@ -31,7 +32,7 @@ def make():
 def main(out, loop, speeds):
     model, optimizer, data = make()
     job = gossipgrad.join(model, optimizer)
-    speed, records = float(speeds.split(",")[job.rank]), []
+    speed, records, ends = float(speeds.split(",")[job.rank]), [], []
 
     def train(ids, inputs, targets, **more):
         time.sleep(SECONDS_PER_SAMPLE * len(ids) / speed)
@@ -49,15 +50,19 @@ def main(out, loop, speeds):
             update()
     else:
         sizes = {"batch_size": 5 if speed == 1 else 3, "global_batch": GLOBAL_BATCH}
-        loader = job.loader(data, epochs=EPOCHS, shuffle=False, **({"batch_size": 8} if loop == LOOPS[2] else sizes))
+        loader = job.loader(data, epochs=EPOCHS, shuffle=False, **({"batch_size": 8} if loop == "smaller_batches" else sizes))
         for epoch in job.epochs():
-            length = len(loader) if loop == "told_length" else None
+            length = len(loader) if loop in ("told_length", "loses_a_worker") else None
             for batch in loader:
                 train(*batch, epoch=epoch, length=length)
                 if loader.is_last_of_step:
                     update()
+                if loop == "loses_a_worker" and (job.rank, job.step) == (2, 5):
+                    os.kill(os.getpid(), signal.SIGKILL)
+            ends.append(job.gather(job.step))
     job.finish()
-    result = {"speed": speed, "batches": records, "weights": torch.cat([model.weight[0], model.bias]).tolist()}
+    weights = torch.cat([model.weight[0], model.bias]).tolist()
+    result = {"speed": speed, "batches": records, "ends": ends, "weights": weights}
     pathlib.Path(out, f"worker-{os.getpid()}").write_text(json.dumps(result))
 
 

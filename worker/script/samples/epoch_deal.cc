@@ -25,6 +25,19 @@ size_t UntouchedSteps(size_t length, const std::vector<SampleId>& unread, size_t
   return CeilDivide(length, batch) - CeilDivide(touched, batch);
 }
 
+std::vector<int64_t> Divide(int64_t total, const StepParts& parts) {
+  const int64_t ranks = std::ssize(parts.samples), unit = parts.whole_batch;
+  const auto is_whole = [unit](int64_t samples) { return samples % unit == 0; };
+  if (unit > 1 && is_whole(total) && total >= ranks * unit &&
+      std::ranges::all_of(parts.samples, is_whole)) {
+    std::vector<int64_t> counts = Apportion(total / unit, parts.samples);
+    for (int64_t& count : counts) count *= unit;
+    return counts;
+  }
+  return Apportion(total, parts.samples,
+                   std::min({kLeastPart, std::ranges::min(parts.samples), total / ranks}));
+}
+
 std::vector<std::vector<size_t>> PlacesIn(size_t size, const std::vector<int64_t>& counts) {
   std::vector<std::vector<size_t>> places(counts.size());
   std::vector<size_t> given_up;
@@ -56,20 +69,18 @@ EpochDeal::EpochDeal(int64_t length, const SampleSet* read, const StepParts& par
     }
   }
   const auto left = [this] { return unread_ - std::min(unread_, dealt_); };
-  AddSteps(std::min(owed / batch, left() / (2 * batch)), 2 * batch, parts.samples);
+  AddSteps(std::min(owed / batch, left() / (2 * batch)), 2 * batch, parts);
   owed -= steps_ * batch;
-  if (owed > 0 && left() > batch) AddSteps(1, std::min(left(), batch + owed), parts.samples);
-  AddSteps(left() / batch, batch, parts.samples);
+  if (owed > 0 && left() > batch) AddSteps(1, std::min(left(), batch + owed), parts);
+  AddSteps(left() / batch, batch, parts);
   const size_t ranks = parts.samples.size();
-  if (left() > 0) AddSteps(1, std::min(batch, CeilDivide(left(), ranks) * ranks), parts.samples);
+  if (left() > 0) AddSteps(1, std::min(batch, CeilDivide(left(), ranks) * ranks), parts);
 }
 
-void EpochDeal::AddSteps(uint64_t steps, size_t size, const std::vector<int64_t>& parts) {
+void EpochDeal::AddSteps(uint64_t steps, size_t size, const StepParts& parts) {
   if (steps == 0) return;
-  const auto total = static_cast<int64_t>(size);
-  const int64_t least = std::min({kLeastPart, std::ranges::min(parts), total / std::ssize(parts)});
   Run& run = runs_.emplace_back(steps_, steps, dealt_, size,
-                                PlacesIn(size, Apportion(total, parts, least)));
+                                PlacesIn(size, Divide(static_cast<int64_t>(size), parts)));
   for (std::vector<size_t>& places : run.places)
     std::ranges::stable_partition(places, [&](size_t place) { return dealt_ + place < unread_; });
   steps_ += steps;

@@ -23,6 +23,8 @@ struct StepParts {
   // Their sum is the same in every view. What earlier steps have left unread then enlarges the next
   // ones, at most to twice that sum, instead of adding steps.
   bool is_global_batch = false;
+  // If batches have a fixed shape, a step of another size is divided in such units where it can be.
+  int64_t whole_batch = 1;
 };
 
 class EpochDeal {
@@ -56,7 +58,7 @@ class EpochDeal {
     std::vector<std::vector<size_t>> places;  // in a step, by rank
   };
 
-  void AddSteps(uint64_t steps, size_t size, const std::vector<int64_t>& parts);
+  void AddSteps(uint64_t steps, size_t size, const StepParts& parts);
   std::vector<SampleId> Collect(Rank rank, uint64_t first, uint64_t end, size_t indices) const;
 
   size_t unread_ = 0;

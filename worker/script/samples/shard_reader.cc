@@ -8,6 +8,8 @@
 #include <vector>
 
 #include "core/little_endian.h"
+#include "core/status.h"
+#include "worker/script/samples/loop_end.h"
 
 namespace gg {
 namespace {
@@ -26,24 +28,30 @@ ShardReader::ShardReader(ScriptView& shared)
       has_samples_(shared.declared.steps == 0),
       rank_(has_samples_ ? shared.view.rank : 0) {}
 
-EpochShare ShardReader::BeginEpoch(uint64_t epoch) {
+absl::StatusOr<EpochShare> ShardReader::BeginEpoch(uint64_t epoch) {
   const ViewContext& view = shared_.view;
   const ScriptDeclaration& declared = shared_.declared;
   if (!ledger_.has_value()) {
+    const bool is_fixed = shared_.context.workload->share_rule().least_batch == 0;
+    const int64_t whole_batch = is_fixed ? std::ranges::max(view.batches) : 1;
     ledger_.emplace(
         shared_.context.state->standing, view.standing.value_or(Standing()).read,
         SampleLedger::Options{
             .samples = declared.samples,
             .length_of = [&declared](uint64_t each) { return declared.SamplesOf(each); },
-            .parts = has_samples_ ? StepParts{view.samples, declared.rule.global_batch > 0}
-                                  : StepParts{.samples = {1}}});
+            .parts = has_samples_
+                         ? StepParts{view.samples, declared.rule.global_batch > 0, whole_batch}
+                         : StepParts{.samples = {1}}});
+    if (has_samples_ && declared.rule.global_batch > 0 && !declared.rounds && !shared_.alone()) {
+      GG_ASSIGN_OR_RETURN(loop_end_, AgreeOnLoopEnd(shared_, *ledger_, epoch));
+    }
   }
   epoch_ = epoch;
   taken_ = slot_ = dealt_size_ = 0;
   const EpochDeal& deal = ledger_->DealOf(epoch);
   if (view.witness != nullptr && has_samples_)
     view.witness->OnDealt(epoch, ledger_->Known(epoch), deal.Distinct(rank_, 0, deal.steps()));
-  return {.steps = deal.steps(), .exact = has_samples_};
+  return EpochShare{.steps = deal.steps(), .exact = has_samples_};
 }
 
 uint64_t ShardReader::end_of_epoch() const {
@@ -71,6 +79,7 @@ void ShardReader::Describe(ScriptFrame& step) {
                     {"step_samples", has_samples_ ? part_.of_all : of_all},
                     {"left", part_.left},
                     {"deal", deals}});
+  if (loop_end_ == shared_.context.numbers->done()) step.keys["ends_loop"] = true;
   if (!deals) return;
   const EpochDeal& deal = ledger_->DealOf(epoch_);
   step.blob = BytesOf(deal.Positions(rank_, taken_, deal.steps()));

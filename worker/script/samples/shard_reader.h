@@ -19,7 +19,8 @@ class ShardReader {
   // `shared` must outlive this.
   explicit ShardReader(ScriptView& shared);
 
-  EpochShare BeginEpoch(uint64_t epoch);
+  // Errors as in meetings.h.
+  absl::StatusOr<EpochShare> BeginEpoch(uint64_t epoch);
   void BeginStep(uint64_t step);
   // Adds to a `step` what the script is to read in it (docs/formats/script-protocol.md).
   void Describe(ScriptFrame& step);
@@ -48,6 +49,7 @@ class ShardReader {
   const bool has_samples_;
   const Rank rank_;                     // in the ledger
   std::optional<SampleLedger> ledger_;  // from the first epoch on
+  std::optional<uint64_t> loop_end_;    // as AgreeOnLoopEnd has found it
   uint64_t epoch_ = 0, step_ = 0;
   uint64_t taken_ = 0;               // steps of the epoch in this view
   size_t slot_ = 0;                  // their positions
