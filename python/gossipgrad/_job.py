@@ -230,6 +230,8 @@ class Job:
                     if micro_batches:
                         session.weights.is_summed, session.weights.divides = False, True
                         session.weights.begin_step([1], None, share_of(keys, own, keys.get("view_samples")))
+                    if session.updates.gradients:
+                        session.updates.gradients.early_passes = self._micro_batches - 1
                     session.begin_batch(first=True, last=True)
                     due = session.clock.step + 1
                     yield session.clock.step

@@ -70,6 +70,7 @@ class Gradients:
         self._buckets: Buckets | None = None  # if this step has them
         self._model, self._mirrored, self._stays = replica.model, bool(replica.mirrored), False
         self.armed = False  # the script works on the last batch of a step
+        self.early_passes = 0  # backward passes that still come before the step's last, if no loader tells them apart
         self._queued = self._exchanged = self._abandoned = self._in_closure = False
         self._sample = Sample(self._shared.values())
         self.own: float | None = None  # the sum of a sample of this step's own gradients; None if it had none
@@ -104,7 +105,7 @@ class Gradients:
         self._buckets = self._buckets_of(bucket_size) if bucket_size and self._fits_bus else None
         if self._buckets:
             self._buckets.begin_step()
-        self.own = None
+        self.own, self.early_passes = None, 0
         self._queued = self._exchanged = self._abandoned = self._in_closure = False
 
     def before_optimizer(self, has_closure: bool) -> None:
@@ -136,6 +137,11 @@ class Gradients:
     def _on_gradient(self, name: str, weight: torch.Tensor) -> None:
         if not self.armed:
             return
+        if self.early_passes:
+            if not self._queued:
+                self._queued = True
+                _after_backward(self._end_early_pass)
+            return
         if self._exchanged or (self._buckets and name in self._buckets.sent):
             raise UsageError(
                 "a second backward pass came after this step's gradients were averaged. The cause is a second loss, "
@@ -148,6 +154,10 @@ class Gradients:
             _after_backward(lambda: _after_backward(self._exchange))
         if self._buckets and weight.grad is not None and weight.grad.layout == torch.strided:
             self._buckets.add(name)
+
+    def _end_early_pass(self) -> None:
+        self._queued = False
+        self.early_passes -= 1
 
     def _exchange(self) -> None:
         self._exchanged = True
