@@ -33,8 +33,7 @@ class Methods(ClusterTest):
         self.assertGreater(len(methods()), 10)
         for method in methods():
             with self.subTest(method=method):
-                result = self.result("-f", self.job(samples=2048, epochs=3), "--workers", 3, *self.arguments(method),
-                                     *(LOCK_STEP if method == "gossip-grad" else ()))
+                result = self.result("-f", self.job(samples=2048, epochs=3), "--workers", 3, *self.arguments(method), *LOCK_STEP)
                 self.assertEqual(result["state"], "Succeeded")
                 self.assertEqual(result["skipped_exchanges"], 0)
                 self.assertLess(result["train_loss"][-1], 0.8 * result["train_loss"][0])
