@@ -159,52 +159,33 @@ def test_the_model_outlives_an_exception_after_training(tmp_path):
 def test_fast_workers_take_over_the_samples_of_a_straggler(tmp_path, fields):
     samples, epochs = 4800, 4
     with ScriptCluster(3) as cluster:
-        cluster.submit(
-            "job",
-            witness(
-                tmp_path,
-                "--samples",
-                samples,
-                "--epochs",
-                epochs,
-                "--sleep",
-                0.02,
-                "--slow-rank",
-                1,
-                "--one-cycle",
-                "--norm",
-            ),
-            3,
-            workers__straggler_factor=1.5,  # Busy cores add the same time to the steps of all workers.
-            **fields,
-        )
+        arguments = ["--samples", samples, "--epochs", epochs, "--sleep", 0.02, "--slow-rank", 1, "--one-cycle"]
+        cluster.submit("job", witness(tmp_path, *arguments), 3, **fields)
         status = cluster.outcome("job")
-    assert "NoWait" in [event["reason"] for event in status["events"]], status["events"]
+    assert "Shares" in [event["reason"] for event in status["events"]], status["events"]
     assert unread(tmp_path, samples, epochs) == []
     steps = {own[0]["rank"]: own for own in steps_by_process(tmp_path).values()}
-    assert min(len(steps[0]), len(steps[2])) > len(steps[1])
-    last = samples // (3 * 8) * epochs - 1
-    assert [(own[-1]["step"], own[-1]["scheduled"]) for own in steps.values()] == [(last, last)] * 3
+    read = [sum(len(step["ids"]) for step in steps[rank]) for rank in range(3)]
+    assert min(read[0], read[2]) > read[1]
+    first, *others = ([(step["step"], step["scheduled"]) for step in own] for own in steps.values())
+    assert others == [first, first]
+    assert first[-1][1] == samples // (3 * 8) * epochs - 1
     assert finals(tmp_path) == [finals(tmp_path)[0]] * 3
     assert status["result"]["logged"]["accuracy"] > 0.95
 
 
 @pytest.mark.long
-def test_averages_inside_the_loop_keep_a_job_with_a_straggler_in_lock_step(tmp_path):
+def test_averages_inside_the_loop_meet_while_the_shares_change(tmp_path):
     with ScriptCluster(3) as cluster:
-        cluster.submit(
-            "job",
-            witness(
-                tmp_path, "--samples", 2400, "--epochs", 1, "--sleep", 0.02, "--slow-rank", 1, "--average-every", 20
-            ),
-            3,
-        )
+        arguments = ["--samples", 2400, "--epochs", 1, "--sleep", 0.02, "--slow-rank", 1, "--average-every", 5]
+        cluster.submit("job", witness(tmp_path, *arguments), 3)
         status = cluster.outcome("job")
-    assert "NoWait" not in [event["reason"] for event in status["events"]], status["events"]
+    reasons = [event["reason"] for event in status["events"]]
+    assert "Shares" in reasons and "ScriptWarning" not in reasons, status["events"]
     means = [
         {step["step"]: step["mean"] for step in own if "mean" in step} for own in steps_by_process(tmp_path).values()
     ]
-    assert list(means[0]) == [0, 20, 40, 60, 80]
+    assert len(means[0]) >= 20
     assert means == [pytest.approx(means[0])] * 3
 
 

@@ -70,17 +70,6 @@ def test_a_gpu_trains_beside_a_cpu(tmp_path, dtype, error, algorithm):
     train(tmp_path, ["--cuda", 0, "--dtype", dtype], error=error, exchange__algorithm=algorithm)
 
 
-@pytest.mark.long
-@pytest.mark.gpu(3)
-def test_replicas_mix_without_lock_step(tmp_path):
-    _, said = run(tmp_path, [*CUDA, "--slow", 0.6, "--steps", 100], 3, exchange__encoding="int8", exchange__fragments=2)
-    results = [torch.load(tmp_path / f"{rank}.pt", "cpu") for rank in range(3)]
-    assert results[1]["added"] < 0.7 * results[0]["added"], said
-    expected = results[0]["first"] + sum(result["added"] * result["target"] for result in results) / 3
-    assert (results[0]["final"] - expected).std() < 0.03  # a new view may cut an exchange short on one side
-    assert (results[0]["own"] - results[2]["own"]).std() < 0.4  # 1.4 without mixing
-
-
 @pytest.mark.parametrize(
     "function",
     [
@@ -119,5 +108,5 @@ def test_a_slow_link_skips_no_exchange(tmp_path):
 @pytest.mark.long
 def test_a_run_shows_a_failed_checkpoint(tmp_path, monkeypatch):
     monkeypatch.setenv("GOSSIPGRAD_FAIL_POINTS", "file.sync=return(unknown)")
-    _, said = run(tmp_path, ["--slow", 0.02], 1, checkpoint__folder=tmp_path, checkpoint__every_steps=5)
+    _, said = run(tmp_path, ["--sleep", 0.02], 1, checkpoint__folder=tmp_path, checkpoint__every_steps=5)
     assert "warning: CheckpointFailed" in said

@@ -60,8 +60,6 @@ def assert_one_trained_model(results: list[Any], workers: int) -> None:
 def test_the_job_ends_with_one_model(tmp_path: Path, algorithm: str, loop: str, ending: str, event: str) -> None:
     output = tmp_path / "model.safetensors"
     fields: dict[str, Any] = {**ALGORITHMS[algorithm], "model__output": output}
-    if algorithm in ("gossip-grad", "sign-mean"):  # Out of lock step, a worker may skip the step of the `break`.
-        fields["exchange__adaptive_deadline"] = "false"
     if event == "pause":
         fields["checkpoint__folder"] = tmp_path / "checkpoints"
         (tmp_path / "hold").touch()

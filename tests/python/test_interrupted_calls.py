@@ -164,34 +164,26 @@ def test_losses_at_random_times_leave_one_answer(tmp_path, algorithm):
 
 
 STRAGGLER = """
-import pathlib, sys, time, torch, gossipgrad
+import time, torch, gossipgrad
 model = torch.nn.Linear(2, 1)
 job = gossipgrad.join(model, torch.optim.SGD(model.parameters(), 0.1))
-begin = pathlib.Path(sys.argv[1])
-for _ in job.loader(range(30_000)):
-    time.sleep(0.05 if job.rank == 1 else 0.005)
-    if job.every(50) and begin.exists() and job.step // 50 >= int(begin.read_text()):
+loader = job.loader(range(12_000), 4, global_batch=48)
+for batch in loader:
+    time.sleep(len(batch) * (0.005 if job.rank == 1 else 0.001))
+    if loader.is_last_of_step:
         with job.averaged():
-            assert job.gather(job.rank) == [0, 1, 2]
-        if job.agree(job.step // 50 > int(begin.read_text())):
-            break
+            assert job.gather((job.rank, job.step)) == [(rank, job.step) for rank in range(3)]
 job.finish()
 """
 
 
 @pytest.mark.long
-def test_the_call_that_restores_lock_step_has_all_values(tmp_path):
-    def has_left_lock_step():
-        return "NoWait" in [event["reason"] for event in cluster.status("job")["events"]]
-
+def test_a_call_in_every_step_has_all_values_while_the_shares_change(tmp_path):
     (tmp_path / "train.py").write_text(STRAGGLER)
     with ScriptCluster(3) as cluster:
-        cluster.submit("job", [sys.executable, str(tmp_path / "train.py"), str(tmp_path / "begin")], 3)
-        wait_for(has_left_lock_step, "a view without lock step", every=0.2)
-        (tmp_path / "next").write_text(str(cluster.status("job")["progress"]["step"] // 50 + 10))
-        (tmp_path / "next").rename(tmp_path / "begin")
+        cluster.submit("job", [sys.executable, str(tmp_path / "train.py")], 3)
         status = cluster.outcome("job")
-    assert "LockStep" in [event["reason"] for event in status["events"]]
+    assert "Shares" in [event["reason"] for event in status["events"]]
     assert_no_warning(status)
 
 

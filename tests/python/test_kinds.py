@@ -14,7 +14,7 @@ from test_cluster import local_run
 def run(tmp_path):
     def results(*arguments, warnings=(), workers=2, **fields):
         command = [sys.executable, ROOT / "tests/python/scripts/kinds.py", tmp_path, *map(str, arguments)]
-        result, results.said = local_run(workers, command, **fields)
+        result, _ = local_run(workers, command, **fields)
         assert len(result["warnings"]) == len(warnings), result["warnings"]
         for words in warnings:
             assert any(words in warning for warning in result["warnings"]), result["warnings"]
@@ -132,18 +132,18 @@ def test_a_buffer_written_between_epochs_reaches_all_and_parted_weights_are_name
 
 
 @pytest.mark.long
-def test_steps_wait_for_a_straggler_and_name_the_remedy(run):
+def test_every_worker_takes_every_step_even_with_gaps(run):
     assert [result["seen"] for result in run("straggler", "steps")] == [list(range(80))] * 2
-    assert "gaps=True" in run.said
 
 
-def test_rounds_end_once_beside_a_straggler(run):
-    fast, slow = run("straggler", "rounds")
+@pytest.mark.parametrize("algorithm", ["gossip-grad", pytest.param("sign-mean", marks=pytest.mark.long)])
+def test_rounds_end_once_beside_a_straggler(run, algorithm):
+    fast, slow = run("straggler", "rounds", exchange__algorithm=algorithm)
     assert len(fast["seen"]) > len(slow["seen"])
     assert {*fast["seen"], *slow["seen"]} == set(range(3200))
     assert fast["ends"] == slow["ends"]
     assert fast["final"] == slow["final"] == fast["ends"][-1][1]
-    assert [step for step, _ in fast["ends"]] == [100, 200, 300, 400]
+    assert [step for step, _ in fast["ends"]] == [25, 50, 75, 100]
 
 
 @pytest.mark.long

@@ -267,7 +267,7 @@ def own_writes():
 
 
 def straggler(loop):
-    """Rank 1 is ten times slower."""
+    """Rank 1 takes four times as long for a sample."""
     model, optimizer = linear()
     job = gossipgrad.join(model, optimizer)
     seen, ends = [], []
@@ -275,13 +275,13 @@ def straggler(loop):
     def work(numbers):
         step(model, optimizer)
         seen.extend(numbers)
-        time.sleep(0.1 if job.rank == 1 else 0.01)
+        time.sleep(len(numbers) * (0.008 if job.rank == 1 else 0.002))
 
     if loop == "steps":
-        for number in job.steps(80):
+        for number in job.steps(80, gaps=True):
             work([number])
     else:
-        loader = job.loader(range(3200), 4, round_steps=100)
+        loader = job.loader(range(3200), 16, round_steps=25)
         for _ in job.rounds():
             for ids in loader:
                 work(ids.tolist())
@@ -292,7 +292,7 @@ def straggler(loop):
 def pause():
     model, optimizer = linear()
     job = gossipgrad.join(model, optimizer)
-    for number in job.steps(300, gaps=True):
+    for number in job.steps(300):
         step(model, optimizer)
         time.sleep(0.8 if job.rank == 0 and number % 30 == 29 else 0.01)
     return job, job.local_step

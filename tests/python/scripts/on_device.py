@@ -21,9 +21,9 @@ parser.add_argument("--overflow", action="store_true", help="rank 0 has one in s
 parser.add_argument("--masters", action="store_true", help="the optimizer keeps a copy of the weights")
 parser.add_argument("--rows", type=int, default=160)
 parser.add_argument("--steps", type=int, default=24)
-parser.add_argument("--slow", type=float, default=0, help="seconds of rank 1's step; the weights then only mix")
+parser.add_argument("--sleep", type=float, default=0, help="seconds of each step")
 options, rank = parser.parse_args(), gossipgrad.local_rank()
-RATE = 0 if options.slow else 0.02
+RATE = 0.02
 
 device = job_gpu.select() if rank in options.cuda else "cpu"
 torch.manual_seed(rank)
@@ -56,9 +56,9 @@ if options.without:
     drop_waits(torch.cuda.Event, "synchronize")
 before_step = devices.counts()
 job = gossipgrad.join(model, optimizer)
-result, counts = {"first": vector(model), "target": vector(targets), "added": 0}, []
+result, counts = {"first": vector(model), "target": vector(targets)}, []
 model[0].register_hook(lambda _: result.update(down_before_last_gradient=counts_of_step()["download_bytes"]))
-for _ in job.steps(options.steps, epochs=1, gaps=bool(options.slow)):
+for _ in job.steps(options.steps, epochs=1):
     counts.append([counts_of_step()[name] for name in ("download_bytes", "upload_bytes", "stalls")])
     before_step = devices.counts()
     optimizer.zero_grad()
@@ -74,11 +74,7 @@ for _ in job.steps(options.steps, epochs=1, gaps=bool(options.slow)):
     for weight in model if options.masters else ():
         optimizer.state[weight].setdefault("master", torch.empty_like(weight)).copy_(weight.detach())
     job.log(loss=loss, count=torch.full((), len(counts), device=device))
-    if options.slow:
-        time.sleep(options.slow if rank == 1 else 0.02)
-        for weight, target in zip(model, targets, strict=True):
-            weight.data.add_(target, alpha=0.01)
-        result["added"] += 0.01
+    time.sleep(options.sleep)
     result["own"] = vector(model)
 job.finish()
 torch.save({**result, "final": vector(model), "counts": torch.tensor(counts)}, f"{options.out}/{rank}.pt")

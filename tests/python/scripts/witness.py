@@ -16,7 +16,7 @@ parser.add_argument("--samples", type=int, default=250)
 parser.add_argument("--epochs", type=int, default=3)
 parser.add_argument("--loaders", type=int, default=0)
 parser.add_argument("--sleep", type=float, default=0)
-parser.add_argument("--slow-rank", type=int, help="it sleeps five times as long")
+parser.add_argument("--slow-rank", type=int, help="it sleeps five times as long for a sample")
 parser.add_argument("--one-cycle", action="store_true")
 parser.add_argument("--average-every", type=int, help="steps")
 parser.add_argument("--mode", choices=["gossip", "ddp"], default="gossip")
@@ -73,7 +73,7 @@ else:
                 job.log(loss=train(model, inputs, labels))
                 if model[0].weight.grad is None:
                     print(json.dumps({**step, "abandoned": True}), file=record)
-                time.sleep(args.sleep * (5 if job.rank == args.slow_rank else 1))
+                time.sleep(args.sleep * (5 * len(ids) / 8 if job.rank == args.slow_rank else 1))
                 if args.average_every and job.step % args.average_every == 0:
                     with job.averaged():
                         print(json.dumps({**step, "ids": [], "mean": model[0].weight.sum().item()}), file=record)
