@@ -61,13 +61,8 @@ def test_a_look_at_a_batch_and_a_break_do_not_end_the_training(tmp_path):
 
 
 @pytest.mark.long
-def test_a_stragglers_schedules_and_average_keep_up_and_a_lost_share_is_predicted_again(tmp_path):
+def test_schedules_follow_the_job_with_smaller_batches_and_a_lost_share_is_predicted_again(tmp_path):
     lines = run(tmp_path, "lightning_has_a_slow_main_process_and_then_loses_it")
-    assert len(lines("steps-0")) < len(lines("steps-1")) and lines("predicted") == ["True"]
+    assert lines("steps-0") == lines("steps-1") and lines("predicted") == ["True"]
     counts = [[*map(int, line.split()[:3])] for line in sorted(set(lines("result")))]
     assert counts == [[12 * epoch, epoch, 12 * epoch] for epoch in range(1, 5)]
-
-
-@pytest.mark.long
-def test_a_straggler_leaves_the_logged_loss_right(tmp_path):
-    assert run(tmp_path, "trainer_has_a_straggler")("result") == ["2.0 2.0"] * 2

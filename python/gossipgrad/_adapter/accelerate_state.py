@@ -61,6 +61,8 @@ def _stated(size: int) -> int:
     if world.plans and world.spans_job:
         world.early_size = world.planned_size
         return world.planned_size
+    if world.scales_loss:
+        return world.planned_size
     return size
 
 

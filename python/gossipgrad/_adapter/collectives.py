@@ -50,6 +50,8 @@ _whole_groups: list[Any] = []  # that the script has made of all ranks
 def _collect(name: str, value: Any) -> list[Any]:
     frames = (frame for frame, _ in itertools.islice(traceback.walk_stack(sys._getframe()), _MAX_DEPTH))
     is_statistic = any((frame.f_globals.get("__name__"), frame.f_code.co_name) in _STATISTICS for frame in frames)
+    if not is_statistic and name != "barrier":
+        world.note_scripts_collective()
     return world.collect(name, value, is_statistic=is_statistic)
 
 
@@ -60,7 +62,10 @@ def _fold(parts: list[Tensor], op: Any) -> Tensor:
 
 
 def _fill(targets: list[Tensor] | None, parts: list[Tensor]) -> None:
+    """A part from a worker with another batch size is cut or repeated, since the caller expects its own size."""
     for target, part in zip(targets or (), itertools.cycle(parts)):
+        if world.is_in_step and 0 < part.numel() != target.numel():
+            part = part.flatten().repeat(-(-target.numel() // part.numel()))[: target.numel()]
         target.copy_(part.reshape(target.shape))
 
 

@@ -13,11 +13,13 @@ from .._base.errors import UsageError
 from .._base.seeds import derive
 from .._data.shard import OF_PROCESSES, Shard
 from .._data.streams import ENDLESS
+from .._protocol.messages import Frame
 from .._session.session import Session
 from .._state.rounds import Rounds
 from .world import Scope, world
 
 ONE_EPOCH = "a stream without a length is one epoch in a job, so what is due after each epoch comes only once: set {}"
+_BATCH_SIZE = "gossipgrad.batch_size"  # A joining worker finds it as the last result of the set-up.
 _COPIED = ("collate_fn", "pin_memory", "persistent_workers", *OF_PROCESSES)
 
 
@@ -45,31 +47,52 @@ def _only(convert: Callable[[Any], Any], samples: list[Any]) -> Any:
     return convert(samples[0])
 
 
+def _common_batch_size(own: int) -> int:
+    """Returns the batch size by which all workers pad and order an epoch, although each may have its own.
+
+    It is that of the first worker. Every process must call this before a training.
+    """
+    session = world.session
+    first: int = world.collect("barrier", own)[0]
+    if world.joins and not session.clock.rounds and isinstance(last := session.set_up_calls.last(), dict):
+        first = last.get(_BATCH_SIZE, own)
+    return first
+
+
 class Feed:
     """One training. Steps and epochs count as under DDP with the planned workers.
 
     Attributes:
-    step: the job's steps that are over. With other workers than planned, a step here adds more or less than 1.
+    step: the job's steps that are over. A step here adds 1, except after a loss or with a smaller global batch.
     offset: what the framework's count of steps has beyond that.
     count, index: the batches of the step that has begun, or 0; and how many of them have begun.
-    per_step: the batches of a whole step in this process.
+    is_even: all processes take equal batches in that step.
+    fraction: this worker's part of that step's samples.
+    divisor, is_summed: how the framework scales a loss, as in SampleWeights.
+    round_batches: this process's batches in the present or last round; 0 before the first.
+    may_accumulate: a step may have any number of batches, so the global batch is constant. Set it before start().
+    may_shrink: a slow worker may take smaller batches, which adds steps unless the loop accumulates. Likewise.
     """
 
     def __init__(self, loader: Any, accumulate: int, even_batches: bool) -> None:
         """The processes get equally many samples, and with `even_batches` whole batches of neighbouring ones."""
-        self._session, self.accumulate, worker = world.session, accumulate, world.session.worker
+        self._session, self.accumulate = world.session, accumulate
         (self._shard, batch_size), processes = shard_of(self._session, loader), world.planned_size
         shard, self._all = self._shard, processes * batch_size  # positions of one batch in each process
-        self.global_batch, self.per_step = self._all * accumulate, -(-worker.width * accumulate // worker.group.size)
+        self.global_batch, self._common_size = self._all * accumulate, _common_batch_size(batch_size)
         if shard.samples != ENDLESS:
-            unit = processes if not even_batches else 1 if shard.fill or processes == 1 else self._all
+            block = processes * self._common_size
+            unit = processes if not even_batches else 1 if shard.fill or processes == 1 else block
             padded = shard.records + -shard.records % unit
-            shard.samples = max(self._all, padded - padded % self._all) if shard.fill else padded
+            shard.samples = max(block, padded - padded % block) if shard.fill else padded
         if even_batches and not isinstance(loader.dataset, IterableDataset):
-            shard.interleaved = processes
+            shard.interleaved = processes, self._common_size
         self._dataset = loader.dataset
-        self.step = self.offset = self.count = self.index = 0
+        self.step = self.offset = self.count = self.index = self.round_batches = self._earlier_batches = 0
         self.is_started = self.fills_steps = self._is_begun = False
+        self.is_even = self.may_accumulate = self.may_shrink = True
+        self.fraction, self.divisor = 1.0, accumulate
+        self.is_summed: bool | None = None
 
     @property
     def epoch_batches(self) -> int:
@@ -83,6 +106,18 @@ class Feed:
     @property
     def epoch(self) -> int:
         return self.step // (self.epoch_steps or ENDLESS)
+
+    @property
+    def planned_batches(self) -> int:
+        """The batches that the present step has under DDP."""
+        if self.fills_steps or not self.epoch_steps:
+            return self.accumulate
+        return min(self.accumulate, self.epoch_batches - self.step % self.epoch_steps * self.accumulate)
+
+    @property
+    def is_as_planned(self) -> bool:
+        """Whether every process has DDP's number of batches in the present step."""
+        return self.is_even and self.count == self.planned_batches
 
     @property
     def is_done(self) -> bool:
@@ -127,11 +162,15 @@ class Feed:
         sizes = self.global_batch, shard.samples % ENDLESS, shard.records % ENDLESS
         self._rounds = rounds = Rounds(sorted(ends), *sizes, counts_steps, list(world.earlier))
         self._clock, shard.offset_of = session.clock, lambda number: rounds.offset(rounds.span(number)[0])
-        self._clock.rounds, self.is_started, plan = rounds, True, rounds.plan(session.worker.replicas)
+        self._clock.rounds, self.is_started, plan = rounds, True, rounds.plan()
         if world.earlier:  # the coordinator compares only the first
             shapes = [(weight.shape, weight.requires_grad) for weight in session.script.module.parameters()]
             if len(set(world.collect("barrier", derive(plan, shapes)))) > 1:
                 raise UsageError("the workers begin this training with different models, data or lengths")
+        plan.update(shard.share_plan(self.global_batch * self.may_accumulate))
+        if not self.may_shrink:
+            plan["least_batch"] = 0
+        session.set_up_calls.record([{_BATCH_SIZE: self._common_size}])
         session.script.asked_length = self._clock.consulted = True
         session.script.order_seed = None if session.worker.hello.get("use_seed") else seed
         with world.within(Scope.WORKER):  # as in fetch()
@@ -150,16 +189,27 @@ class Feed:
         with world.within(Scope.WORKER):  # a stream must not share itself out as well
             return self._shard.fetch(None)
 
+    def enter_step(self) -> None:
+        """Does the part of begin_batch() that comes once in a step, for hooks that precede its first batch."""
+        self.begin_batch()
+        self.index = 0
+        self._session.weights.rewind()
+        world.end_batch()
+
     def begin_batch(self) -> None:
         self.index += 1
+        weights = self._session.weights
+        weights.divides, weights.is_summed, weights.divisor = False, self.is_summed, self.divisor
         self._session.begin_batch(first=not self._is_begun, last=self.index == self.count)
         self._is_begun = True
-        world.begin_batch()
+        world.begin_batch(is_last=self.index == self.count, is_even=self.is_even)
 
     def rewind(self) -> None:
         """The present step's batches come again."""
         self.index = 0
+        self._session.weights.rewind()
         self._shard.release()
+        world.end_batch()
 
     def note_update(self) -> None:
         """Call after a step's update. A round ends at once, so that the framework's hooks see the mean."""
@@ -177,22 +227,32 @@ class Feed:
         """Ends the present step, or the time between two rounds."""
         session, shard = self._session, self._shard
         answer, has_trained, self._is_begun = session.next(), self.index > 0, False
+        self._earlier_batches += self.count
         self.step, self.count, self.index = max(self.step, self._clock.step), 0, 0
         if answer.keys["op"] == "step":
-            shard.deal(answer, is_prefetched=False)
-            self._round_end = self._rounds.span(shard.epoch)[1]
-            # Within an epoch, a framework counts batches to find a step's end.
-            shard.whole_steps = self.fills_steps or self._round_end % (self.epoch_steps or ENDLESS) > 0
-            self.count = shard.begin_step()
-            session.state.schedulers.ends_epoch = self.ends_epoch
-            world.begin_step(answer.keys)
+            self._begin_step(answer)
             return
-        if has_trained and not session.done:
+        if has_trained and not session.done:  # The round's last step may have skipped a number.
             session.state.schedulers.catch_up(self.step * self._clock.planned // self._rounds.bounds[-1])
         shard.release()
         session.note_trained()
         session.end_epoch()
         world.meet()
+
+    def _begin_step(self, answer: Frame) -> None:
+        shard, keys, last_round = self._shard, answer.keys, self._shard.epoch
+        shard.deal(answer, is_prefetched=False)
+        begin, self._round_end = self._rounds.span(shard.epoch)
+        if shard.epoch != last_round:  # A joining or resumed worker has missed some.
+            self._earlier_batches = (self.step - begin) * self.accumulate
+        shard.whole_steps = self.fills_steps
+        self.count = shard.begin_step()
+        later = shard.steps_left * shard.step_batches if self.fills_steps else shard.batches_left
+        self.round_batches = self._earlier_batches + self.count + later
+        self.fraction = self._session.weights.share / keys["size"]
+        self._session.state.schedulers.ends_epoch = self.ends_epoch
+        world.begin_step(keys)
+        self.is_even = keys.get("even", True) and world.has_equal_groups
 
     def skip_to_epoch(self, epoch: int) -> None:
         """For a script that has ended an epoch early."""

@@ -50,11 +50,15 @@ class Opaque:
 class Member:
     """A framework's trainer as a worker of the job. All but the constructor come after enter()."""
 
-    def __init__(self, pace: bool | None, options: dict[str, Any]) -> None:
+    def __init__(self, pace: bool | None, options: dict[str, Any], reduction: str | None = None) -> None:
         require_flag("pace", pace, optional=True)
+        if reduction not in (None, "mean", "sum"):
+            raise UsageError(f'reduction must be "mean" or "sum", not {reduction!r}')
         if unknown := options.keys() - vars(Overrides()):
-            raise UsageError(f"unknown keyword {min(unknown)}=: the adapters take pace, {', '.join(vars(Overrides()))}")
+            known = ", ".join(["pace", "reduction", *vars(Overrides())])
+            raise UsageError(f"unknown keyword {min(unknown)}=: the adapters take {known}")
         self._pace, self._overrides = pace, Overrides(**options)
+        self.is_summed = reduction == "sum" if reduction else None  # None leaves it to the loss's autograd graph.
 
     def adopt(self, model: torch.nn.Module, optimizers: Any, tracked: Sequence[Any], schedulers: Sequence[Any]) -> None:
         """Begins a training. `tracked` may hold None. The script's `pace` applies to the `schedulers`."""

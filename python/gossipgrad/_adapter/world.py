@@ -3,6 +3,9 @@
 
 Size and ranks change only when a step begins or a round ends. Until then, a copy of another process's value stands in
 for one that is missing, so that shapes stay valid and sums stay good estimates.
+
+With shares, the workers take different numbers of batches in a step. Only a step's last batch then has a counterpart on
+every worker, so a collective in an earlier one has only this worker's values.
 """
 
 from __future__ import annotations
@@ -42,8 +45,10 @@ class _Seat(NamedTuple):
 class World:
     """Attributes:
     plans: no training has begun, so a script that asks for the size computes its schedule.
-    together: all workers pass here with one model, even without lock step.
-    no_wait: the job has left lock step.
+    scales_loss: a Trainer computes a loss, which it multiplies by the size that it is told.
+    together: all workers pass here with one model.
+    is_unpaired: the other workers may have no batch that matches the present one.
+    has_equal_groups: all workers had equally many processes when they last met.
     misses: the collectives so far that have lacked a value.
     earlier: the steps of each round of the trainings that have ended.
     early_size: the number of processes that Accelerate or Trainer has stated before the training; 0 if none.
@@ -53,10 +58,12 @@ class World:
 
     def __init__(self) -> None:
         self.is_entered, self.scope, self.plans = False, Scope.JOB, True
+        self.has_equal_groups = True
         self.together, self.misses, self.earlier = True, 0, list[int]()
         self._view: int | None = None
-        self.early_size = 0
-        self._is_united = self._is_late = self.no_wait = self._repeats = False
+        self.early_size, self.scales_loss = 0, False
+        self._is_united = self._is_late = self._repeats = False
+        self.is_unpaired = self._precedes_backward = self._is_accumulating = False
         self._was_alone = self._is_cut = False
         self._counts, self._waited, self._began = True, 0.0, time.monotonic()
 
@@ -158,8 +165,10 @@ class World:
         self.together, self._is_united, self._view = True, False, None
         self._is_late &= not self.session.done
         self.scope = Scope.JOB if self.scope is Scope.ALONE else self.scope
-        if parts := self._exchange("meet", list(self._own), optional=False, in_step=False):
+        self.end_batch()
+        if parts := self._exchange("meet", list(self._own), optional=False):
             self._seats = [_Seat(*seat) for seat in parts.values()]
+            self.has_equal_groups = len({seat.processes for seat in self._seats}) == 1
         self._is_first_on_machine = next(s for s in self._seats if s.machine == self._own.machine) == self._own
 
     def begin_step(self, keys: Message) -> None:
@@ -169,17 +178,31 @@ class World:
             self._counts = False  # a joining worker does not know whether the others do
         self.together = keys.get("deal", False) and keys["within"][0] == 0
         self.together |= self._view is None and not self._is_late
-        self._view, self.no_wait = keys["view"], keys.get("no_wait", False)
+        self._view = keys["view"]
         self.scope, self.plans, self._is_united, self._is_cut = Scope.JOB, False, False, False
+        self.end_batch()
 
-    def begin_batch(self) -> None:
+    def begin_batch(self, is_last: bool, is_even: bool) -> None:
+        """`is_even`: all workers take the same batches in this step."""
         self.scope, self._is_late, self._is_united = Scope.JOB, False, False
+        self._precedes_backward, self._is_accumulating = True, not is_last
+        self.is_unpaired = not (is_last or is_even)
+
+    def note_backward(self) -> None:
+        self._precedes_backward = False
+
+    def end_batch(self) -> None:
+        """Says that every worker runs the following code equally often."""
+        self.is_unpaired = self._precedes_backward = self._is_accumulating = False
 
     def note_update(self) -> None:
         self.together = self._is_united = False
+        self.end_batch()
 
-    def keep_lock_step(self) -> None:
-        self._exchange("barrier", None, optional=True, in_step=True)
+    def note_scripts_collective(self) -> None:
+        """Keeps the workers' batches equal if the script relies on a collective within them."""
+        if self.spans_job and (self._precedes_backward or self._is_accumulating):
+            self.session.keeps_share = True
 
     def unite(self) -> bool:
         """Call before an evaluation. Returns whether all workers are here; they then hold one model."""
@@ -189,11 +212,6 @@ class World:
             is_equal = self.together or self.workers == 1 or self._worker.hello.get("identical_replicas")
             self._is_cut = self.session.done and self._was_alone  # no further view will repair that
             self._is_united = self.misses == misses and bool(is_equal or self.session.unite())
-            if self.no_wait and not (self.together or self._is_late):
-                self._worker.warn(
-                    "an evaluation or a save within an epoch had one worker's replica instead of the mean, since the "
-                    "job had left lock step for a straggler. To prevent that, set exchange.adaptive_deadline to false"
-                )
         return self._is_united and self.spans_job
 
     def evaluate(self, run: Callable[[], Any], alone: Scope) -> Any:
@@ -226,13 +244,12 @@ class World:
         An `optional` call gives way to another one. A statistic is estimated where waiting for it costs too much.
         """
         is_statistic = is_statistic and self.is_in_step and not self._is_united
-        is_cheap = self._worker.hello.get("identical_replicas") or (self._counts and not self.no_wait)
+        is_cheap = self._worker.hello.get("identical_replicas") or self._counts
         parts = {}
-        if self.spans_job and (is_cheap or not is_statistic) and not self._worker.is_calling:
+        if self.spans_job and (is_cheap or not is_statistic) and not (self._worker.is_calling or self.is_unpaired):
             began, files = time.monotonic(), self._group.collect(safetensors.dumps(value))
             tensors = [torch.frombuffer(file, dtype=torch.uint8) for file in files]
-            in_step = not (self.together or is_statistic)
-            parts = self._exchange(name, tensors, optional or is_statistic, in_step)
+            parts = self._exchange(name, tensors, optional or is_statistic)
             self._waited += is_statistic * (time.monotonic() - began)
         by_seat = {seat: list(map(self._load, files)) for seat, files in parts.items()}
         by_seat = by_seat or {self._own.name: self._of_group(value)}
@@ -240,12 +257,21 @@ class World:
             return by_seat[self._own.name]
         if len(by_seat) < len(self._seats):
             self.misses, self._is_united = self.misses + 1, False
-            self._counts &= not is_statistic
+            self._counts &= self.is_unpaired or not is_statistic
             if not (optional or is_statistic or name in ("barrier", "broadcast")):
                 self.warn_of_miss(name)
         found = list(by_seat.values())
         rows = found if len(found) == len(self._seats) else [by_seat.get(seat.name, found[0]) for seat in self._seats]
         return [row[index % len(row)] for seat, row in zip(self._seats, rows) for index in range(seat.processes)]
+
+    def ratio(self, name: str, own: torch.Tensor) -> torch.Tensor:
+        """Returns the workers' sum of `own[0]` over that of `own[1]`, as a statistic. Every process must call it.
+
+        A worker counts with the mean of its processes. The result stays a fair estimate where workers are missing.
+        """
+        parts = self.collect(name, own / self._group.size, is_statistic=True)
+        total, weight = torch.stack([part.to(own.device) for part in parts]).sum(0)
+        return total / weight.clamp_min(torch.finfo().tiny)
 
     def _of_group(self, value: Any) -> list[Any]:
         if self._group.size == 1:
@@ -258,12 +284,12 @@ class World:
         torch.frombuffer(file, dtype=torch.uint8).copy_(data)
         return safetensors.loads(file, self.session.device)
 
-    def _exchange(self, name: str, value: Any, optional: bool, in_step: bool) -> dict[str, Any]:
+    def _exchange(self, name: str, value: Any, optional: bool) -> dict[str, Any]:
         """By worker, for those that have made the same call; empty if they cannot meet."""
         is_tired = self._waited > _FREE_SECONDS + _MAX_SHARE * (time.monotonic() - self._began)
         own = {"call": name, "optional": optional, "seat": self._own.name, "value": value, "is_tired": is_tired}
         while not (self._is_late or isinstance(self._worker.link, Alone)):
-            answer = self.session.collect(own, in_step=in_step) or []
+            answer = self.session.collect(own) or []
             self._was_alone = not answer
             parts = [part for part in answer if isinstance(part, dict) and "seat" in part]
             self._counts = (self._counts or name == "meet") and not any(part["is_tired"] for part in parts)
@@ -272,9 +298,10 @@ class World:
         return {}
 
     def warn_of_miss(self, name: str) -> None:
-        if not (self._repeats or self._is_late or isinstance(self._worker.link, Alone)):
+        is_log = self.is_unpaired and not self._precedes_backward
+        if not (is_log or self._repeats or self._is_late or isinstance(self._worker.link, Alone)):
             self._worker.warn(
-                f"{name}() has lacked some workers, which were lost or at another step. Copies of the others' values "
+                f"{name}() has lacked some workers, which were lost or at another batch. Copies of the others' values "
                 "stood in for theirs, so a metric computed from it covers only a part of the data"
             )
 

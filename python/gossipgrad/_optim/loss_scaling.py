@@ -54,11 +54,11 @@ class LossScaling:
         self._comparisons = 0
         self._is_plain_sum: bool | None = None
 
-    def note(self, loss: Tensor, samples: int, batches: int) -> None:
+    def note(self, loss: Tensor, samples: int, batches: int, divisor: int = 1) -> None:
         """Call before the backward pass. It waits for the device only when a size has changed."""
         if self._comparisons >= _MAX_COMPARISONS:
             return
-        before, self._last = self._last, (look := _Look(samples, batches, *_weights_in(loss, samples)))
+        before, self._last = self._last, (look := _Look(samples, batches, *_weights_in(loss, samples, divisor)))
         if before is None or (before.samples, before.batches) == (samples, batches):
             return
         self._comparisons += 1
@@ -78,13 +78,15 @@ class LossScaling:
             has_all_terms = float(look.total) > unit * (look.samples - 0.5)
             self._is_plain_sum = has_all_terms and math.isclose(float(look.peak), unit, rel_tol=0.01)
         guess = Scaling(self._is_plain_sum, divides)
-        return min(self._errors, key=lambda each: self._errors[each] + _DOUBT * sum(map(bool.__ne__, each, guess)))
+        # A term that only some steps have changes a sum too, and must not pass for a number that the script lacks.
+        candidates = [scaling for scaling in self._errors if divides or not scaling.divides]
+        return min(candidates, key=lambda each: self._errors[each] + _DOUBT * sum(map(bool.__ne__, each, guess)))
 
 
 @torch.no_grad()
-def _weights_in(loss: Tensor, samples: int) -> tuple[Tensor, Tensor | None]:
+def _weights_in(loss: Tensor, samples: int, divisor: int) -> tuple[Tensor, Tensor | None]:
     """Passes a gradient of 1 back through the loss's linear operations. That runs no hook, and frees nothing."""
-    one = torch.ones_like(loss, dtype=torch.float32)
+    one = torch.full_like(loss, divisor, dtype=torch.float32)
     for scaler in made.alive(torch.amp.GradScaler):  # Its factor changes by itself.
         one = one / scaler.scale(torch.ones_like(one))
     total, peak = torch.zeros_like(one).sum(), None

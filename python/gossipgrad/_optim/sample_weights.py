@@ -47,12 +47,13 @@ class SampleWeights:
     """Attributes:
     share: this worker's samples of the present step, over the workers' mean.
     divides, is_summed: as in Scaling, if the script or its adapter has said so. Otherwise the losses tell.
+    divisor: what a framework has divided the script's loss by, whatever the batches are.
     may_divide: the script has asked for the number of batches in a step.
     precedes_mean: the workers average their gradients, so the share goes into the backward pass.
     """
 
     def __init__(self) -> None:
-        self.share = 1.0
+        self.share, self.divisor = 1.0, 1
         self.divides: bool | None = None
         self.is_summed: bool | None = None
         self.may_divide = self.precedes_mean = self._has_scaled = self._has_looked = False
@@ -112,7 +113,7 @@ class SampleWeights:
         if self._index < 0 or not (is_plain and losses):
             return None
         if not self._has_looked and None in self._stated and type(losses[0]) is Tensor:
-            self._scaling.note(losses[0], self._sizes[self._index], len(self._sizes))
+            self._scaling.note(losses[0], self._sizes[self._index], len(self._sizes), self.divisor)
         self._has_looked = self._has_scaled = True
         factor = self.batch_factor * (self.share if self.precedes_mean else 1)
         return None if math.isclose(factor, 1) else [torch.full_like(loss, factor) for loss in losses]

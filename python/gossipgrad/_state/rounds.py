@@ -41,7 +41,7 @@ class Rounds:
         own = bisect.bisect_right(offsets, offset) - 1
         return len(self.earlier) + own, min(offset, offsets[-1]) - offsets[own]
 
-    def plan(self, workers: int) -> Plan:
+    def plan(self) -> Plan:
         lengths = [steps * self.step_samples for steps in self.earlier]
         lengths += [self.offset(end) - self.offset(begin) for begin, end in zip(self.bounds, self.bounds[1:])]
         return {
@@ -49,12 +49,15 @@ class Rounds:
             "epochs": len(lengths),
             "lengths": lengths,
             "samples": max(lengths),
-            "batch_size": self.step_samples // workers,
             "dataset": self.epoch_samples,
             "records": self.records,
             "step_samples": self.step_samples,
             "first_round": len(self.earlier),
         }
+
+    def are_those_of(self, stored: Plan) -> bool:
+        """Whether a checkpoint's record of the samples read holds as it is. How a step was divided does not matter."""
+        return all(stored.get(key) == value for key, value in self.plan().items())
 
     def require_fit(self, loop: dict[str, Any]) -> None:
         """`loop` is that of a checkpoint. Raises StateError."""

@@ -201,7 +201,7 @@ class State:
 
     def locate(self, epoch: int, read: int) -> Request:
         """Where the loaded checkpoint stands in this script's rounds; nothing if they are the same."""
-        if not self._clock.rounds or self._loaded_plan == self._clock.plan:
+        if not self._clock.rounds or self._clock.rounds.are_those_of(self._loaded_plan):
             return {}
         start, start_read = self._clock.rounds.relocate(self._loaded_plan, epoch, read)
         return {"start": start, "start_read": start_read}

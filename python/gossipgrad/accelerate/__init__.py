@@ -17,14 +17,16 @@ from .._adapter.member import Member, Opaque, Part, refuse
 from .._adapter.world import world
 from .._base.device import require_own_gpu
 from .._base.errors import UsageError, require_count
-from ._accelerator import AcceleratorState, Replica
+from ._accelerator import AcceleratorState, Replica, watch_constructor
 from ._evaluation import Evaluations
 from ._loader import Loader, Scheduler
 
 __all__ = ["prepare"]
 
 
-def prepare(accelerator: Any, *objects: Any, epochs: int, pace: bool | None = None, **options: Any) -> tuple[Any, ...]:
+def prepare(
+    accelerator: Any, *objects: Any, epochs: int, pace: bool | None = None, reduction: str | None = None, **options: Any
+) -> tuple[Any, ...]:
     """Takes the place of accelerator.prepare(), and begins a training of the job.
 
     Args:
@@ -32,6 +34,7 @@ def prepare(accelerator: Any, *objects: Any, epochs: int, pace: bool | None = No
         *objects: The model, the optimizer, the DataLoaders and the schedulers. The first DataLoader is for training.
         epochs: The length of the job.
         pace: As for job.track(), for schedulers that do not step with the optimizer.
+        reduction: As for job.loader(): whether a batch's loss is the "mean" or the "sum" of its samples' losses.
         **options: The keyword arguments of gossipgrad.join(), such as `adam_correction`.
 
     Returns:
@@ -42,7 +45,7 @@ def prepare(accelerator: Any, *objects: Any, epochs: int, pace: bool | None = No
         LaunchError: As for gossipgrad.join(), like VersionError and JobError.
     """
     require_count("epochs", epochs)
-    member = Member(pace, options)
+    member = Member(pace, options, reduction)
     kinds: Any = (torch.nn.Module, torch.optim.Optimizer, DataLoader, (LRScheduler, ReduceLROnPlateau))
     models, optimizers, loaders, schedulers = ([each for each in objects if isinstance(each, kind)] for kind in kinds)
     if not (models and optimizers and loaders):
@@ -53,10 +56,7 @@ def prepare(accelerator: Any, *objects: Any, epochs: int, pace: bool | None = No
     accelerate_state.enter()
     if not hasattr(accelerator, "gossipgrad"):
         accelerator.__class__ = type(type(accelerator).__name__, (Replica, type(accelerator)), {})
-    elif accelerator.gradient_accumulation_steps == accelerator.gossipgrad.feed.per_step:
-        accelerator.gradient_accumulation_steps = accelerator.gossipgrad.feed.accumulate
     accelerator.gossipgrad = loader = Loader(accelerator, member, loaders[0], epochs, evaluations := Evaluations())
-    accelerator.gradient_accumulation_steps = loader.feed.per_step
     others = [each for each in objects if each is not loaders[0]]
     prepared = dict(zip(map(id, others), accelerator.prepare(*others)))
     tracked, paces = [], []
@@ -82,3 +82,6 @@ def _state_of(scheduler: Any) -> Opaque:
     state = Opaque(scheduler.state_dict, scheduler.load_state_dict)
     vars(state)["optimizer"] = scheduler.optimizer  # which so counts as having a tracked scheduler
     return state
+
+
+watch_constructor()

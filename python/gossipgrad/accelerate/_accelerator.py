@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An Accelerator's saves, trackers and registered objects in a job."""
+"""An Accelerator's accumulation, saves, trackers and registered objects in a job."""
 
 from __future__ import annotations
 
@@ -11,13 +11,38 @@ from typing import Any
 
 import numpy
 import torch
+from accelerate import Accelerator
 
 from .._adapter.member import Member, Part, is_storable
 from .._adapter.world import Scope, world
 from .._base.errors import UsageError
+from .._base.wrapping import Original, wrap
 from ._loader import AFTER_LOOK, Loader
 
 _POSITION = "gossipgrad.json"  # in the directory of save_state()
+
+
+def watch_constructor() -> None:
+    """Notes whether a script gives its Accelerator a number of batches to accumulate, even if that is 1."""
+
+    def init(inner: Original, accelerator: Any, *args: Any, **kwargs: Any) -> None:
+        inner(accelerator, *args, **kwargs)
+        names = ("gradient_accumulation_steps", "gradient_accumulation_plugin")
+        accelerator.gossipgrad_accumulates = any(map(kwargs.get, names))
+
+    wrap(Accelerator, "__init__", init)
+
+
+def _after_last_batch(name: str) -> Any:
+    """Returns a method that waits for the step's whole gradient, which one batch gives under DDP."""
+
+    def method(self: Replica, *args: Any, **kwargs: Any) -> Any:
+        feed = self.gossipgrad.feed
+        if feed.accumulate == 1 and 0 < feed.index < feed.count:
+            return torch.zeros(())
+        return getattr(self._base, name)(*args, **kwargs)
+
+    return method
 
 
 class Replica:
@@ -26,10 +51,27 @@ class Replica:
     gossipgrad: Loader
     project_configuration: Any
     distributed_type: Any
+    gradient_state: Any
+
+    clip_grad_norm_ = _after_last_batch("clip_grad_norm_")
+    clip_grad_value_ = _after_last_batch("clip_grad_value_")
 
     @property
     def _base(self) -> Any:
         return super()
+
+    def _do_sync(self) -> None:
+        """Ends an accumulation at the step's last batch. accumulate() calls it."""
+        feed = self.gossipgrad.feed
+        if not feed.index:
+            self._base._do_sync()
+            return
+        self.gossipgrad.uses_accumulate, self.step = True, feed.index % feed.count
+        self.gradient_state._set_sync_gradients(feed.index == feed.count)
+
+    def backward(self, *args: Any, **kwargs: Any) -> None:
+        self._base.backward(*args, **kwargs)
+        world.note_backward()
 
     def wait_for_everyone(self) -> None:
         if world.is_shown:
@@ -114,11 +156,9 @@ class AcceleratorState:
         for item in [*accelerator._custom_objects, *accelerator._schedulers]:
             if not any(each is item or each is getattr(item, "scheduler", None) for each in tracked):
                 member.track(Part(type(item).__name__, item.state_dict, item.load_state_dict, item))
-                accelerator.gossipgrad.needs_each_step |= not hasattr(item, "get_last_lr")
         member.track(Part("accelerator", self._records, self._load_records))
         if accelerator._save_model_state_pre_hook and accelerator._load_model_state_pre_hook:
             member.store("save_state hooks", self._run_save_hooks, self._run_load_hooks)
-            accelerator.gossipgrad.needs_each_step = True
         member.on_succession(self._succeed)
 
     def _records(self) -> list[Any]:

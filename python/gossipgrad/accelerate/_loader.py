@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import contextlib
+import sys
 import weakref
 from collections.abc import Callable, Generator, Iterator
 from typing import Any
@@ -16,6 +17,7 @@ from .._adapter.member import Member
 from .._adapter.world import world
 from .._base.errors import UsageError, require_count
 from .._data.loader import behind_in_epochs
+from .._data.prefetch import is_progress_bar
 from ._evaluation import Evaluations
 
 AFTER_LOOK = (
@@ -30,7 +32,7 @@ class Loader:
     Attributes:
     first: the step at which a new job begins.
     miscounts: the script's own idea of that step is wrong, since it counts the steps of one worker.
-    needs_each_step: the script has counters or averages that would lag on a straggler.
+    uses_accumulate: the script has trained inside accelerator.accumulate().
     before_start: called when the first loop begins.
     """
 
@@ -41,9 +43,11 @@ class Loader:
             raise UsageError(
                 "the training data has no length: use gossipgrad.Shards with counts, or job.loader(steps=)"
             )
-        feed.fills_steps = feed.per_step != feed.accumulate or not accelerator.gradient_state.sync_with_dataloader
+        feed.fills_steps = not accelerator.gradient_state.sync_with_dataloader
+        feed.may_accumulate = feed.accumulate > 1 or getattr(accelerator, "gossipgrad_accumulates", False)
+        feed.is_summed = member.is_summed
         self._evaluations, self.total_batch_size = evaluations, feed.global_batch // feed.accumulate
-        self.end_of_dataloader = self._is_left = self.miscounts = self.needs_each_step = False
+        self.end_of_dataloader = self._is_left = self.miscounts = self.uses_accumulate = self._is_in_epochs = False
         self.first = self.own_steps = self.remainder = self._loops = 0
         self.before_start: Callable[[], object] = lambda: None
         self._may_be_look = False  # A loop outside epochs() has begun the job, and is still in its first step.
@@ -62,7 +66,14 @@ class Loader:
         return len(self.dataset)
 
     def __len__(self) -> int:
-        return self.feed.epoch_steps * self.feed.per_step if self.feed.fills_steps else self.feed.epoch_batches
+        """Returns DDP's length before the job begins, and then this worker's batches in the present epoch."""
+        feed = self.feed
+        if not is_progress_bar(sys._getframe(1)):
+            if not feed.is_started:  # The script may count its steps up to that, and smaller batches would add some.
+                feed.may_shrink = feed.may_accumulate
+            elif feed.count or not self._is_in_epochs:  # After a loop in epochs(), it is that loop's length.
+                world.session.keeps_length = True
+        return feed.round_batches or (feed.epoch_steps * feed.accumulate if feed.fills_steps else feed.epoch_batches)
 
     def set_epoch(self, _: int) -> None:
         """The job knows it."""
@@ -71,7 +82,7 @@ class Loader:
         """For skip_first_batches(). A loaded state, or the running job, may have passed them already."""
         if self.miscounts:
             return self
-        feed, steps = self.feed, batches // self.feed.per_step
+        feed, steps = self.feed, batches // self.feed.accumulate
         self.first = self.first // feed.epoch_steps * feed.epoch_steps + steps
         end = feed.epoch * feed.epoch_steps + min(steps, feed.epoch_steps)
         while feed.count and not feed.index and feed.step < end and not feed.is_inherited:
@@ -91,6 +102,7 @@ class Loader:
             for iterator in list(self._iterators):  # One that the script still holds gives its batch back.
                 iterator.close()
             self._may_be_look = False
+        self._is_in_epochs = True
         while self._resume():
             self._loops = self.feed.epoch
             yield self._loops
@@ -101,8 +113,6 @@ class Loader:
             self.before_start()
             self._loops, seed = self.first // feed.epoch_steps, self._accelerator.dataloader_config.data_seed
             feed.start(self._epochs * feed.epoch_steps, [], self.first, seed, counts_steps=False)
-            if self.needs_each_step:
-                world.keep_lock_step()
         if self._is_left and not self.settle():
             self._is_left = world.session.may_exit = False
             self._accelerator.step = 0
@@ -122,16 +132,18 @@ class Loader:
 
     def _leave(self, has_trained: bool) -> None:
         feed = self.feed
+        world.end_batch()
         if not has_trained:  # it has only looked at a batch
             feed.rewind()
             return
         if feed.ends_round and feed.index == feed.count:  # what the script saves now must be the mean
             feed.advance()
         self._is_left, self._loops = bool(feed.count), self._loops + 1
-        if self._is_left and feed.is_disturbed:
+        if self._is_left and feed.is_disturbed and not feed.may_accumulate:
             self._member.warn(
                 "the script has left its loop before the job's end, so samples stay unread. If it stops by a count of "
-                "its own steps, remove that: a worker takes more of them when another is slow or lost"
+                "its own steps, give the Accelerator gradient_accumulation_steps and train inside accumulate(). "
+                "Without that, the job takes more steps when a worker is slow or lost"
             )
 
     def __iter__(self) -> Iterator[Any]:
@@ -146,7 +158,6 @@ class Loader:
 
     def _loop(self) -> Generator[Any, None, None]:
         feed, steps = self.feed, self.own_steps
-        self.needs_each_step |= not feed.is_started  # it counts the epochs itself
         self._may_be_look |= not feed.is_started
         is_running, updates = self._resume(), self._evaluations.updates
         if self._loops >= self._epochs:
@@ -173,8 +184,12 @@ class Loader:
             feed.begin_batch()
             self.end_of_dataloader, self.remainder = feed.ends_round and feed.index == feed.count, feed.last_samples
             self._evaluations.begin_batch()
+            if feed.accumulate == 1:  # Also without accumulate(), the optimizer then waits for the step's last batch.
+                self._accelerator.gradient_state._set_sync_gradients(feed.index == feed.count)
             yield self._placed(feed.fetch())
         self._evaluations.begin_batch()
+        if feed.may_accumulate and not self.uses_accumulate and self._evaluations.updates:
+            world.session.keeps_share = True  # The script finds a step's end by its own count.
 
 
 class Scheduler(AcceleratedScheduler):  # type: ignore[misc]  # it has no types
@@ -201,6 +216,8 @@ class Scheduler(AcceleratedScheduler):  # type: ignore[misc]  # it has no types
             )
             is_per_epoch = own_steps > 1 and self._passed - before >= feed.epoch_steps * processes
             due = due if is_per_epoch or not feed.is_disturbed else (self._passed - before) / own_steps
+        elif feed.count and not feed.is_as_planned:  # A script that counts batches has updated twice in this step.
+            due = 0
         self._owed += due * (not any(optimizer.step_was_skipped for optimizer in self.optimizers))
         while self._owed >= 1 and scheduler.last_epoch < getattr(scheduler, "total_steps", scheduler.last_epoch + 1):
             self._owed -= 1

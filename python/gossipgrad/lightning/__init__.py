@@ -33,6 +33,7 @@ class Strategy:
     Args:
         inner: Serves the processes of one worker: a DDPStrategy, which is the default, or a ModelParallelStrategy.
         pace: As for job.track(), for the module's schedulers.
+        reduction: As for job.loader(): whether a batch's loss is the "mean" or the "sum" of its samples' losses.
         **options: The keyword arguments of gossipgrad.join(), such as `adam_correction`.
 
     Raises:
@@ -40,8 +41,10 @@ class Strategy:
         LaunchError: As for gossipgrad.join(), like VersionError and JobError.
     """
 
-    def __new__(cls, inner: Any = None, *, pace: Optional[bool] = None, **options: Any) -> Any:
-        member = Member(pace, options)
+    def __new__(
+        cls, inner: Any = None, *, pace: Optional[bool] = None, reduction: Optional[str] = None, **options: Any
+    ) -> Any:
+        member = Member(pace, options, reduction)
         if runs_alone():
             return inner or "auto"
         pl, processes = _package(), int(os.environ.get("LOCAL_WORLD_SIZE") or 1)

@@ -1,9 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Keeps the counters of Lightning's fit loop at the job's position. The loop then decides as it does under DDP."""
+"""Keeps the counters of Lightning's fit loop at the job's position. The loop then decides as it does under DDP.
+
+With shares, a step has more or fewer batches than `accumulate_grad_batches`. Its last batch always has DDP's index. The
+earlier ones count up from DDP's first index, and those for which DDP has none left are called extra.
+"""
 
 from __future__ import annotations
 
 import functools
+import importlib
 import inspect
 import itertools
 import math
@@ -18,7 +23,8 @@ from .._adapter.feed import ONE_EPOCH, Feed
 from .._adapter.member import Member, Part, refuse
 from .._adapter.world import Scope, world
 from .._base.errors import UsageError
-from ._state import TrainerState, averages_of
+from .._base.wrapping import wrap
+from ._state import TrainerState
 
 _REFUSED = ("GradientAccumulationScheduler", "StochasticWeightAveraging", "BatchSizeFinder", "LearningRateFinder")
 _ENDLESS = 2**40
@@ -29,6 +35,19 @@ _MAX_BATCHES_PER_UPDATE = 256  # of a module that optimizes by itself, with max_
 def override(owner: Any, name: str, method: Callable[..., Any]) -> None:
     """In this one object. `method` gets that of its class first."""
     setattr(owner, name, functools.partial(method, functools.partial(getattr(type(owner), name), owner)))
+
+
+@functools.cache
+def _hide_extra_batches(pl: Any) -> None:
+    """Skips on_train_batch_end() after an extra batch, since modules count steps and average their weights there."""
+
+    def call_hook(call: Callable[..., Any], trainer: Any, hook_name: str, *args: Any, **kwargs: Any) -> Any:
+        fit = getattr(trainer.strategy, "_fit", None)
+        is_hidden = hook_name == "on_train_batch_end" and fit and fit.is_extra
+        return None if is_hidden else call(trainer, hook_name, *args, **kwargs)
+
+    for name in ("_call_callback_hooks", "_call_lightning_module_hook"):
+        wrap(importlib.import_module(".trainer.call", pl.__name__), name, call_hook)
 
 
 class _Batches:
@@ -56,6 +75,7 @@ class Fit:
         self._scripts_handler, self.loads_data = signal.getsignal(signal.SIGTERM), False
         self._flagged = self._validated = -1  # the last epoch with a last batch, and the last batch with a validation
         self._ends_step: bool | None = None  # of the present batch
+        self.is_extra = False  # The present batch is.
         self._skipped: int = 0  # batches of the first step that `ckpt_path` has had
         refused = {
             "reload_dataloaders_every_n_epochs": trainer.reload_dataloaders_every_n_epochs,
@@ -74,6 +94,8 @@ class Fit:
             override(self._loop, "_broadcast_sigterm_tensor", lambda _: None)  # the job passes signals on
         override(self._loop, "_accumulated_batches_reached", self._has_accumulated)
         override(self._loop, "_num_ready_batches_reached", self._has_last_batch)
+        override(self._loop.automatic_optimization, "_make_zero_grad_fn", self._make_zero_grad)
+        _hide_extra_batches(pl)
 
     def _setup_data(self, setup: Callable[[], None]) -> None:
         with world.within(Scope.WORKER):  # the job shares the data out, so the script must not
@@ -92,6 +114,8 @@ class Fit:
         if (wrapped := getattr(getattr(sampler, "dataset", None), "_sampler", None)) is not None:
             vars(loader.batch_sampler or loader)["sampler"] = wrapped
         self.feed = Feed(loader, self._trainer.accumulate_grad_batches, even_batches=False)
+        self.feed.may_accumulate = self._trainer.lightning_module.automatic_optimization
+        self.feed.is_summed = self._member.is_summed
         return _Batches(loader, self.feed.epoch_batches, self._take)
 
     def on_train_start(self, trainer: Any, module: Any) -> None:
@@ -114,11 +138,7 @@ class Fit:
         with state.handed_over():
             self._member.track(Part("loop", self._counts, self._load_counts))
             feed.start(steps, self._stops(steps), first, self._seed, counts_steps=trainer.max_steps > 0)
-        self._step, self._log_every, trainer.accumulate_grad_batches = (
-            feed.step,
-            trainer.log_every_n_steps,
-            feed.per_step,
-        )
+        self._step, self._log_every = feed.step, trainer.log_every_n_steps
         if feed.step != first:
             self._jump()
             self._stop_if_done()
@@ -162,8 +182,6 @@ class Fit:
         """A validation within an accumulation sees the model of the step before."""
         feed, interval, epochs = self.feed, self._interval(), self._trainer.check_val_every_n_epoch
         batches = feed.epoch_batches or steps * feed.accumulate
-        is_within = interval % feed.accumulate and interval != batches and feed.per_step != feed.accumulate
-        refuse({"with GOSSIPGRAD_PROCESSES, a val_check_interval within an accumulation": is_within})
         for every in self._save_intervals():
             yield from range(-feed.offset % every, steps, every)
         for epoch, begin in zip(itertools.count(), range(0, steps, feed.epoch_steps or steps) if interval else ()):
@@ -216,12 +234,13 @@ class Fit:
             feed.begin_batch()
             batch, self._skipped = feed.fetch(), 0
         self._ends_step = feed.index == feed.count
+        self.is_extra = feed.planned_batches <= feed.index < feed.count
         is_last = self._ends_step and feed.ends_epoch and self._flagged < feed.epoch
         self._flagged = feed.epoch if is_last else self._flagged
         if self._ends_step:
             self._show_batches(self._batches_at(max(feed.following, feed.step + 1)) - 1)
         else:
-            self._show_batches(self._batches_at(feed.step) + min(feed.index, feed.accumulate) - 1)
+            self._show_batches(self._batches_at(feed.step) + min(feed.index, feed.planned_batches) - 1)
         fetcher = trainer.fit_loop._data_fetcher  # which tells the last batch by its count
         fetcher.fetched = fetcher.length if is_last else -1
         return (batch,)
@@ -243,26 +262,52 @@ class Fit:
     def _has_last_batch(self, by_count: Callable[[], bool]) -> bool:
         return by_count() if self._ends_step is None else bool(self._loop.batch_progress.is_last_batch)
 
+    def _make_zero_grad(self, make: Callable[[int, Any], Any], batch_index: int, optimizer: Any) -> Any:
+        return make(batch_index - batch_index % self.feed.accumulate, optimizer) if self.feed.index == 1 else None
+
     def _validates(self, by_count: Callable[[Any], bool], fetcher: Any) -> bool:
-        """A fast worker has a position several times, and only the last one counts."""
-        if self._ends_step is None or self._trainer.should_stop:
+        """A batch index may come several times, and has at most one validation."""
+        feed = self.feed
+        if self._ends_step is None or (self._trainer.should_stop and not world.is_unpaired):
             return by_count(fetcher)
         place = self._loop.batch_progress.total.ready
-        is_due = not self.feed.count if self._ends_step else world.together and place > self._validated
+        if self._ends_step:
+            is_due = not feed.count
+        else:
+            is_due = world.together and place > self._validated and (feed.is_as_planned or not feed.index)
         if is_due := is_due and by_count(fetcher):
             self._validated = place
         return is_due
 
+    def _validate_before_step(self, fetcher: Any) -> None:
+        """Runs the validations that DDP has within this step's accumulation, if the workers' batches differ from DDP's.
+
+        They see the same model, since the step's update comes after them.
+        """
+        feed, trainer, loop = self.feed, self._trainer, self._loop
+        if loop.restarting or feed.epoch > trainer.current_epoch or not feed.resume():
+            return
+        for index in range(1, feed.planned_batches) if not (feed.index or feed.is_as_planned) else ():
+            self._ends_step = loop.batch_progress.is_last_batch = False
+            self._show_batches(self._batches_at(feed.step) + index)
+            loop.on_advance_end(fetcher)
+            if trainer.should_stop and trainer.fit_loop._can_stop_early:
+                raise StopIteration
+
+    def on_after_backward(self, *_: Any) -> None:
+        world.note_backward()
+
     def on_train_batch_end(self, trainer: Any, module: Any, outputs: Any, *_: Any) -> None:
         if isinstance(outputs, dict) and "loss" in outputs:
-            self._member.log("loss", outputs["loss"] * self.feed.per_step)
+            self._member.log("loss", outputs["loss"] * self.feed.accumulate)
         if self._ends_step:
             self._own_updates = trainer.global_step - self._updates
             self.feed.note_update()
-            self._follow(before_callbacks=True)
+            self._follow()
 
     def _train_batch(self, train: Callable[[Any], None], fetcher: Any) -> None:
         trainer, feed = self._trainer, self.feed
+        self._validate_before_step(fetcher)
         train(fetcher)
         trainer.log_every_n_steps = self._log_every
         stops = (
@@ -277,14 +322,8 @@ class Fit:
             trainer.should_stop = any(world.collect("barrier", trainer.should_stop))
             self._stop_if_done()
 
-    def _follow(self, before_callbacks: bool = False) -> None:
+    def _follow(self) -> None:
         trainer, feed, loop = self._trainer, self.feed, self._loop
-        for average in averages_of(trainer) if self._own_updates else ():  # a straggler's would lag
-            for skipped in range(feed.step - self._step - before_callbacks):
-                updates = self._updates + (skipped + 1) * self._own_updates
-                if updates > average._latest_update_step and average.should_update(step_idx=updates - 1):
-                    average._average_model.update_parameters(trainer.lightning_module)
-                    average._latest_update_step = updates
         self._updates += self._own_updates * (feed.step - self._step)
         self._step, has_ended = feed.step, feed.epoch > trainer.current_epoch
         if not (feed.count or feed.is_done):
@@ -320,5 +359,4 @@ class Fit:
             self.feed.stop()
 
     def on_train_end(self, trainer: Any, _: Any) -> None:
-        trainer.accumulate_grad_batches = self.feed.accumulate
         self.feed.finish(is_final=False)

@@ -55,20 +55,9 @@ class TrainerState:
             self._freeze([])
             self._frozen = frozen
         yield
-        if any(map(self._keeps_state_by_step, trainer.callbacks)):
-            world.keep_lock_step()  # the job cannot advance it for a straggler
         if self._frozen is not None:
             frozen, self._frozen = self._frozen, None
             self._freeze(frozen)
-
-    @staticmethod
-    def _keeps_state_by_step(callback: Any) -> bool:
-        """As a moving average of the script's own."""
-
-        def is_own(hook: str) -> bool:
-            return getattr(type(callback), hook).__module__.partition(".")[0] not in ("lightning", "pytorch_lightning")
-
-        return is_own("on_train_batch_end") and (is_own("load_state_dict") or is_own("on_load_checkpoint"))
 
     def _frozen_names(self) -> list[str]:
         return self._frozen or [name for name, weight in self._module.named_parameters() if not weight.requires_grad]

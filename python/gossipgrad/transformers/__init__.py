@@ -10,11 +10,9 @@ import copy
 import inspect
 import math
 import os
-from collections import deque
 from typing import Any, TypeVar
 
 import transformers
-from accelerate.utils import send_to_device
 from transformers import DefaultFlowCallback
 
 from .._adapter import accelerate_state
@@ -23,7 +21,7 @@ from .._adapter.member import Member, check_version, refuse, runs_alone
 from .._adapter.world import Scope, world
 from .._base.device import require_own_gpu
 from .._base.errors import UsageError, VersionError
-from . import _loss_scale
+from ._accumulation import Accumulation, EpochBatches
 from ._callbacks import Flow, StepEnd
 
 __all__ = ["prepare"]
@@ -33,7 +31,7 @@ _ENDLESS = 2**40  # steps of an epoch, as far as the Trainer knows: the job ends
 _GENERATING = {"GRPOTrainer", "RLOOTrainer", "PPOTrainer"}
 
 
-def prepare(trainer: _Trainer, *, pace: bool | None = None, **options: Any) -> _Trainer:
+def prepare(trainer: _Trainer, *, pace: bool | None = None, reduction: str | None = None, **options: Any) -> _Trainer:
     """Makes a Trainer a worker of the job. A script that runs alone keeps it as it is.
 
     The job then shares out the data, each evaluation sees the workers' mean model, and only rank 0 logs and saves.
@@ -41,6 +39,7 @@ def prepare(trainer: _Trainer, *, pace: bool | None = None, **options: Any) -> _
     Args:
         trainer: A `transformers.Trainer` or a subclass, before train(). It is changed in place.
         pace: As for job.track(), for the Trainer's scheduler.
+        reduction: As for job.loader(): whether a batch's loss is the "mean" or the "sum" of its samples' losses.
         **options: The keyword arguments of gossipgrad.join(), such as `adam_correction`.
 
     Returns:
@@ -51,7 +50,7 @@ def prepare(trainer: _Trainer, *, pace: bool | None = None, **options: Any) -> _
         VersionError: Transformers is too old, or `gg-worker` is from another release.
         LaunchError: As for gossipgrad.join(), like JobError.
     """
-    member = Member(pace, options)
+    member = Member(pace, options, reduction)
     own: Any = trainer
     if not isinstance(own, transformers.Trainer):
         raise UsageError(f"gossipgrad.transformers.prepare() takes a Trainer, not a {type(trainer).__name__}")
@@ -77,9 +76,8 @@ def _adapt(trainer: Any, member: Member) -> None:
     if len(inspect.signature(trainer.set_initial_training_values).parameters) != 2:
         raise VersionError(f"transformers {transformers.__version__} is too old: install 'gossipgrad[transformers]'")
     check_version(transformers)
-    _loss_scale.install()
     trainer.gossipgrad, world.plans = Flow(trainer, member), False
-    trainer.__class__ = type(type(trainer).__name__, (_Replica, type(trainer)), {})
+    trainer.__class__ = type(type(trainer).__name__, (_Replica, Accumulation, type(trainer)), {})
     trainer.gossipgrad.show_rank()
     for callback in trainer.callback_handler.callbacks:
         if manager := getattr(callback, "jit_manager", None):
@@ -107,20 +105,6 @@ def _in_worker(name: str, only_first: bool) -> Any:
     return method
 
 
-class _EpochBatches(int):
-    """An endless count of batches, which compares as reached at the last batch of every step.
-
-    An older Trainer, such as 5.22, updates only after a whole accumulation or at this count. It would otherwise skip
-    the update of an epoch's short last step, whose place in this worker's loop is not known in advance.
-    """
-
-    flow: Flow
-    __hash__ = int.__hash__
-
-    def __eq__(self, _: object) -> bool:
-        return self.flow.is_before_last_batch
-
-
 class _Replica:
     """Comes before the trainer's own class."""
 
@@ -131,7 +115,6 @@ class _Replica:
     state: Any
     control: Any
     _globalstep_last_logged: int
-    _total_loss_scalar: float
 
     _save_optimizer_and_scheduler = _in_worker("_save_optimizer_and_scheduler", only_first=True)
     _load_from_checkpoint = _in_worker("_load_from_checkpoint", only_first=False)
@@ -145,11 +128,11 @@ class _Replica:
         handler, settings = self.callback_handler, self.args
         others = [each for each in handler.callbacks if type(each) not in (DefaultFlowCallback, Flow, StepEnd)]
         handler.callbacks = [self.gossipgrad, *others, StepEnd(self.gossipgrad)]
-        own = {name: getattr(settings, name) for name in ("gradient_accumulation_steps", "eval_on_start")}
+        eval_on_start = settings.eval_on_start
         try:  # a joining worker gets a newer state, and that checkpoint may be gone
             return self._base.train(None if world.joins else resume_from_checkpoint, *args, **kwargs)
         finally:
-            vars(settings).update(own)
+            settings.eval_on_start = eval_on_start
 
     def get_train_dataloader(self) -> Any:
         if not getattr(self, "is_in_train", False):
@@ -173,42 +156,22 @@ class _Replica:
     def set_initial_training_values(self, args: Any, dataloader: Any) -> tuple[Any, ...]:
         examples = self._base.set_initial_training_values(args, dataloader)[2]
         self.gossipgrad.feed = feed = Feed(self._whole_loader, args.gradient_accumulation_steps, even_batches=True)
-        args.gradient_accumulation_steps, self._items = feed.per_step, deque[Any](maxlen=world.planned_size)
         if feed.epoch_batches:
             dataloader.__class__ = type("DataLoader", (type(dataloader),), {"__len__": lambda _: feed.epoch_batches})
         steps = args.max_steps if args.max_steps > 0 else math.ceil(args.num_train_epochs * feed.epoch_steps)
         epochs = -(-steps // (feed.epoch_steps or steps))
-        batches = _EpochBatches(_ENDLESS * feed.per_step)
-        batches.flow = self.gossipgrad
+        batches = EpochBatches(_ENDLESS * feed.accumulate)
+        batches.trainer = self
         return epochs, _ENDLESS, examples, steps * feed.global_batch, feed.global_batch, batches, steps
 
     def _init_training_state(self, steps: int, _: int, *args: Any) -> Any:
         return self._base._init_training_state(steps, self.gossipgrad.feed.epoch_steps or steps, *args)
 
-    def get_batch_samples(self, _: object, __: int, device: Any) -> Any:
-        batches, misses = self.gossipgrad.take_batches(), world.misses
-        batches = [send_to_device(batch, device, non_blocking=self.accelerator.non_blocking) for batch in batches]
-        batches, items = self._base.get_batch_samples(iter(batches), len(batches), device)
-        if items is not None and world.misses > misses and len(batches) == self.gossipgrad.feed.per_step:
-            # This worker's last steps stand in for those of the others, whose counts vary alike.
-            self._items.append(items / world.size)
-            counts = list(self._items)[-world.workers :]
-            items = sum(counts) * world.size / len(counts)
-        return batches, items
-
-    def training_step(self, *args: Any, **kwargs: Any) -> Any:
-        self.gossipgrad.begin_batch()
-        return self._base.training_step(*args, **kwargs)
-
     def _maybe_log_save_evaluate(self, loss: Any, *args: Any, **kwargs: Any) -> Any:
-        """The workers' sums of losses may span different steps, so each gives its mean."""
-        steps, total = self.state.global_step - self._globalstep_last_logged, self._total_loss_scalar
+        steps = self.state.global_step - self._globalstep_last_logged
         if self.control.should_log and steps > 0:
-            loss /= steps
-            self._globalstep_last_logged = self.state.global_step - 1
-        result = self._base._maybe_log_save_evaluate(loss, *args, **kwargs)
-        self._total_loss_scalar = total + (self._total_loss_scalar - total) * steps
-        return result
+            loss.copy_(self.gossipgrad.take_mean_loss() * steps)
+        return self._base._maybe_log_save_evaluate(loss, *args, **kwargs)
 
     def save_model(self, *args: Any, **kwargs: Any) -> None:
         if world.session.done:

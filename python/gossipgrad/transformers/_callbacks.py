@@ -6,6 +6,7 @@ import functools
 import json
 from typing import Any
 
+import torch
 from transformers import DefaultFlowCallback, TrainerCallback
 from transformers.trainer_callback import ExportableState
 
@@ -26,6 +27,7 @@ class Flow(DefaultFlowCallback):  # type: ignore[misc]  # it has no types
 
     def __init__(self, trainer: Any, member: Member) -> None:
         self._trainer, self._member = trainer, member
+        self.is_summed = member.is_summed
 
     def on_train_begin(self, args: Any, state: Any, control: Any, **_: Any) -> None:
         trainer, member, optimizer, first = self._trainer, self._member, self._trainer.optimizer, state.global_step
@@ -41,49 +43,37 @@ class Flow(DefaultFlowCallback):  # type: ignore[misc]  # it has no types
         intervals = [int(getattr(state, f"{kind}_steps")) for kind in kinds]
         stops = [step for interval in intervals if interval for step in range(0, state.max_steps, interval)]
         self.feed.start(state.max_steps, stops, first, args.data_seed, counts_steps=args.max_steps > 0)
-        if any(
-            {"should_evaluate", "should_save"} & _names_in(each.on_step_end)
-            for each in trainer.callback_handler.callbacks
-        ):
-            world.keep_lock_step()  # a straggler would skip the steps that such a callback waits for
         member.on_succession(self._start_reporters)
         self._show_step(state)
         self.show_rank()
         trainer._initial_global_step = trainer._globalstep_last_logged = state.global_step
         trainer._initial_num_input_tokens_seen = state.num_input_tokens_seen
         args.eval_on_start &= not world.joins
+        # Two sums since the last log: of the steps' losses times this worker's fractions, and of those fractions.
+        self._sums = torch.zeros(2, device=args.device)
 
     def on_epoch_begin(self, *_: Any, **__: Any) -> None:
         self.feed.resume()
         self._epoch, self._has_trained = self.feed.epoch, False
+        self.bundles = 0  # That the Trainer has been given in this epoch.
 
     def take_batches(self) -> list[Any]:
         feed, trainer = self.feed, self._trainer
         trainer.control.should_training_stop |= not feed.resume()
-        self._loss, self._tokens, self._batch = trainer._tr_loss.clone(), trainer.state.num_input_tokens_seen, 0
-        batches = [feed.fetch() for _ in range(feed.count)]
-        if batches:
-            feed.begin_batch()
-        return batches
-
-    @property
-    def is_before_last_batch(self) -> bool:
-        """Whether the next training_step() is the last one of the present step."""
-        return self._batch + 1 == self.feed.count
-
-    def begin_batch(self) -> None:
-        self._batch += 1
-        if self.feed.index < self._batch <= self.feed.count:
-            self.feed.begin_batch()
+        self._loss_before = trainer._tr_loss.clone()
+        return [feed.fetch() for _ in range(feed.count)]
 
     def on_step_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
-        self._loss, self._has_trained = self._trainer._tr_loss - self._loss, True
-        self._before, feed = self._step, self.feed
-        if world.no_wait:  # the estimate has taken all workers for as fast as this one
-            tokens = (state.num_input_tokens_seen - self._tokens) * (feed.following - feed.step)
-            state.num_input_tokens_seen = self._tokens + tokens * world.planned_size // world.size
+        self._sums[0] += (self._trainer._tr_loss - self._loss_before) * self.feed.fraction
+        self._sums[1] += self.feed.fraction
+        self._before, self._has_trained = self._step, True
         self.feed.note_update()
-        self._follow(args, state, control, counted=1)
+        self._follow(args, state, control)
+
+    def take_mean_loss(self) -> torch.Tensor:
+        """Returns the workers' mean loss of a step since the last call. Every process must call it in the same step."""
+        sums, self._sums = self._sums, torch.zeros_like(self._sums)
+        return world.ratio("loss", sums)
 
     def end_step(self, args: Any, state: Any, control: Any) -> None:
         """After all callbacks."""
@@ -94,21 +84,19 @@ class Flow(DefaultFlowCallback):  # type: ignore[misc]  # it has no types
             feed.stop()
         elif feed.index:
             feed.end_step()
-            self._follow(args, state, control, counted=0)
+            self._follow(args, state, control)
         if feed.is_done:  # perhaps by the callback of one worker
             votes = world.collect("barrier", [getattr(control, name) for name in _DECISIONS])
             vars(control).update(zip(_DECISIONS, map(any, zip(*filter(None, votes)))), should_training_stop=True)
         control.should_epoch_stop |= feed.epoch > self._epoch
 
-    def _follow(self, args: Any, state: Any, control: Any, counted: int) -> None:
-        """The Trainer has `counted` the last loss so often. It divides by the job's steps, not by this worker's."""
+    def _follow(self, args: Any, state: Any, control: Any) -> None:
+        """After a loss, the job's step may be the same as before, or two further."""
         before = self._step
         self._show_step(state)
-        if self._step - before != counted:
-            self._trainer._tr_loss += self._loss * (self._step - before - counted)
         for state.global_step in range(before + 1, self._step + 1):
             super().on_step_end(args, state, control)
-        if not (self.feed.count or self.feed.is_done):  # the mean of all workers' estimates is the exact count
+        if not (self.feed.count or self.feed.is_done):  # The workers may have estimated these.
             own = [control.should_log, *(getattr(state, name) for name in _COUNTS)]
             (control.should_log, *_), *counts = zip(*world.collect("counts", own, optional=True))
             vars(state).update({name: sum(each) // len(each) for name, each in zip(_COUNTS, counts)})

@@ -138,20 +138,6 @@ def lightning_has_a_slow_main_process_and_then_loses_it():
     note("predicted", torch.cat(trainer.predict(module, DataLoader(X, 4))).equal(X))
 
 
-def trainer_has_a_straggler():
-    from transformers import Trainer, TrainingArguments
-
-    class Model(torch.nn.Sequential):
-        def forward(self, labels):
-            time.sleep(0.3 if args.process_index else 0.01)
-            return {"loss": 2 + 0 * loss_of(labels)}
-
-    args = TrainingArguments(".", use_cpu=True, per_device_train_batch_size=2, max_steps=60, logging_steps=5)
-    trainer = Trainer(Model(net), args, None, [{"labels": row} for row in X])
-    mean = gossipgrad.transformers.prepare(trainer).train().training_loss
-    note("result", mean, *{line["loss"] for line in trainer.state.log_history if "loss" in line})
-
-
 def lightning_keeps_state_in_hooks():
     import pytorch_lightning as pl
 
