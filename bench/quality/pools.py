@@ -49,10 +49,10 @@ def train_on_workers(
     """
     with tempfile.TemporaryDirectory() as directory:
         result = Path(directory, "result.json")
-        command = [str(bin_dir / "ggctl"), "local", "run", f"--workers={len(POOLS[pool].speeds)}"]
+        command = [str(bin_dir.resolve() / "ggctl"), "local", "run", f"--workers={len(POOLS[pool].speeds)}"]
         command += ["--set=workers.start_timeout_seconds=600", "--", sys.executable, __file__]
         command += [pool, str(seed), str(steps), str(rate), str(result)]
-        subprocess.run(command, stdout=sys.stderr, timeout=TIMEOUT_SECONDS, check=True)
+        subprocess.run(command, cwd=directory, stdout=sys.stderr, timeout=TIMEOUT_SECONDS, check=True)
         loss, samples, taken = json.loads(result.read_text())
     print(f"{pool}, seed {seed}: {loss:.3f} after {taken} steps of {samples} rows", file=sys.stderr, flush=True)
     return loss, tuple(samples), taken
