@@ -30,6 +30,8 @@ namespace v1 = gossipgrad::v1;
   X(step_seconds) X(step_data_seconds) X(step_wait_seconds) X(staleness_steps) \
   X(measured_steps) X(link_bytes_per_second) X(link_round_trip_seconds) X(ring_bytes_per_step) \
   X(step_uncontended_seconds) X(evaluation_ratio) X(signs_seconds) X(has_rare_rows)
+#define GG_SHARING_FIELDS(X) \
+  X(samples) X(batch) X(global_batch) X(least_batch) X(processes) X(held_until) X(draws_own_batches)
 #define GG_REGISTER_FIELDS(X)                                                            \
   X(worker_id) X(incarnation) X(software_version) X(host) X(pid) X(address) X(transport) \
   X(device) X(cpu_threads) X(rdma) X(runs_scripts) X(finds_address) X(exits_with_job)
@@ -68,11 +70,23 @@ PreparedReport Read(const v1::Prepared& from) {
     to.traits[Clip(trait.first, kMaxTraitBytes)] = Clip(trait.second, kMaxTraitBytes);
   return to;
 }
+// Counts beyond all reason are as good as none.
+SharingReport Read(const v1::Sharing& from) {
+  constexpr int64_t kMaxSamples = int64_t{1} << 40;
+  SharingReport to;
+  GG_SHARING_FIELDS(GG_FROM_MESSAGE)
+  const bool is_valid = std::min(to.samples, to.processes) >= 1 &&
+                        std::min({to.batch, to.global_batch, to.least_batch}) >= 0 &&
+                        std::max({to.samples, to.batch, to.global_batch, to.least_batch,
+                                  to.processes}) <= kMaxSamples;
+  return is_valid ? to : SharingReport();
+}
 ProgressReport Read(const v1::Progress& from) {
   ProgressReport to;
   GG_PROGRESS_FIELDS(GG_FROM_MESSAGE)
   GG_LOGGED_FROM_MESSAGE()
   if (from.has_pairing()) to.pairing = FromProto(from.pairing());
+  to.sharing = Read(from.sharing());
   return to;
 }
 

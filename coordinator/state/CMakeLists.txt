@@ -5,5 +5,6 @@ gg_library(coordinator/state
        members/revocation.cc policy/script_failures.cc lifecycle/bound_workers.cc
        members/resizing.cc policy/machine_health.cc policy/restarts.cc recovery/program_steps.cc recovery/save_history.cc
        recovery/holders.cc scheduling/reachability.cc tuning/links.cc tuning/messages.cc tuning/pace.cc tuning/price.cc tuning/retune.cc tuning/shares.cc
+       members/set_aside.cc tuning/step_model.cc tuning/step_times.cc tuning/speed_use.cc
   DEPS core core/schedule core/spec
   ABSL status statusor strings str_format time function_ref)

@@ -21,6 +21,7 @@
 #include "coordinator/state/members/revocation.h"
 #include "coordinator/state/members/roll_calls.h"
 #include "coordinator/state/members/scaling.h"
+#include "coordinator/state/members/set_aside.h"
 #include "coordinator/state/members/sickness.h"
 #include "coordinator/state/members/stragglers.h"
 #include "coordinator/state/policy/machine_health.h"
@@ -189,7 +190,6 @@ struct Decider {
       return Heard(OnUploadFailed(state, in, now), in.from, {});
     return OfMember(in, [&](const Job& job, Rank rank) {
       if (in.kind() == IncidentKind::kUnmet) return OnUnmet(state, job, rank, in, now);
-      if (in.kind() == IncidentKind::kLockStep) return KeepInLockStep(state, job, in.detail, now);
       if (in.kind() == IncidentKind::kScript || in.kind() == IncidentKind::kRanks)
         return OnSharedWarning(job, in, now);
       Decision decision = MeetAgain(state, job, rank, in, now);
@@ -291,6 +291,7 @@ struct Decider {
     if (decision.events.empty()) decision = ResizeByRestart(state, now);
     if (decision.events.empty()) decision = DeclareReady(state, now);
     if (decision.events.empty()) decision = JudgePace(state, now);
+    if (decision.events.empty()) decision = SetAsideStalling(state, now);
     if (decision.events.empty()) decision = Retune(state, now);
     if (decision.events.empty()) decision = ShowProgress(state, now);
     if (decision.events.empty() && IsLarge(state))

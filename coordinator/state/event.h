@@ -88,6 +88,7 @@ struct JobAdvanced {  // -> RUNNING, -> COMPLETING
 struct Departure {
   std::string worker_id;
   MemberEnd end;
+  absl::Duration set_aside_for = {};  // As in Rest.
   friend bool operator==(const Departure&, const Departure&) = default;
 };
 struct JobRegrouped {  // RUNNING, COMPLETING -> RUNNING: the job goes on with other members
@@ -102,7 +103,7 @@ struct JobRegrouped {  // RUNNING, COMPLETING -> RUNNING: the job goes on with o
   std::string note;                       // one CamelCase word
   std::string message;
   std::string worker_id;  // whom it is about; "" = several
-  ViewTuning tuning = {};
+  ExchangeTuning tuning = {};
   // Unless 0, the view begins with so many members that are not listed: those of the view before
   // that have not finished and are not `gone`.
   uint32_t kept = 0;

@@ -170,6 +170,11 @@ Rank RankOf(const Job& job, absl::string_view worker_id) {
   return -1;
 }
 
+bool WasSetAside(const Job& job, const std::string& worker_id) {
+  const auto rest = job.resting.find(worker_id);
+  return rest != job.resting.end() && rest->second.set_aside_for > absl::ZeroDuration();
+}
+
 size_t LeastToStart(const JobSpec& spec) {
   return static_cast<size_t>(std::max<int64_t>(spec.workers.min, 1));
 }

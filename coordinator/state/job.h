@@ -21,9 +21,11 @@
 #include "absl/time/time.h"
 #include "coordinator/state/logged.h"
 #include "coordinator/state/tuning/pace.h"
+#include "coordinator/state/tuning/speed_use.h"
 #include "core/assessment.h"
 #include "core/failure.h"
 #include "core/ids.h"
+#include "core/shares.h"
 #include "core/spec/job_spec.h"
 
 namespace gg {
@@ -117,6 +119,19 @@ struct PairingReport {
   friend bool operator==(const PairingReport&, const PairingReport&) = default;
 };
 
+// As gossipgrad.v1.Sharing. Without `samples` the worker has said nothing.
+struct SharingReport {
+  int64_t samples = 0;
+  int64_t batch = 0;
+  int64_t global_batch = 0;
+  int64_t least_batch = 0;
+  int64_t processes = 0;
+  uint64_t held_until = 0;
+  bool draws_own_batches = false;
+  ShareRule rule() const { return {global_batch, least_batch, processes}; }
+  friend bool operator==(const SharingReport&, const SharingReport&) = default;
+};
+
 struct ProgressReport {
   uint64_t step = 0;
   double epoch = 0;
@@ -144,6 +159,7 @@ struct ProgressReport {
   double evaluation_ratio = 0;
   double signs_seconds = 0;
   bool has_rare_rows = false;
+  SharingReport sharing = {};
   friend bool operator==(const ProgressReport&, const ProgressReport&) = default;
 };
 
@@ -271,6 +287,7 @@ struct Newcomer {
 struct Rest {
   int times = 0;
   absl::Time until;
+  absl::Duration set_aside_for = {};  // Zero unless it was set aside (members/set_aside.h).
   friend bool operator==(const Rest&, const Rest&) = default;
 };
 
@@ -325,6 +342,8 @@ struct JobProgress {
   double evaluation_ratio = 0;
   uint32_t bits = 0;        // as in gossipgrad.v1.JobProgress
   int64_t lost_steps = -1;  // likewise; negative = not known
+  std::optional<SpeedUse> speed_use = std::nullopt;
+  std::optional<SpeedUse> total_speed_use = std::nullopt;
   friend bool operator==(const JobProgress&, const JobProgress&) = default;
 };
 
@@ -361,6 +380,7 @@ struct JobResult {
   LoggedValues logged = {};
   std::vector<std::string> warnings = {};
   Assessment assessment = {};
+  std::optional<SpeedUse> speed_use = std::nullopt;
   friend bool operator==(const JobResult&, const JobResult&) = default;
 };
 
@@ -446,27 +466,16 @@ struct ConditionTimes {
   friend bool operator==(const ConditionTimes&, const ConditionTimes&) = default;
 };
 
-// How a view departs from the job's spec (tuning/retune.h). Stored with the view.
-struct ViewTuning {
-  ExchangeTuning exchange = {};
-  bool hides_latency = false;  // the links need no-wait, whatever the members' speeds
-  friend bool operator==(const ViewTuning&, const ViewTuning&) = default;
-};
-
 // What the next tuning depends on, beside the members' measurements.
 struct TuningWatch {
   absl::Time tuned_at = absl::InfinitePast();  // the last tuning view, and its number
   uint64_t tuned_view = 0;
-  int returns = 0;  // to lock step
+  double step_before = 0;   // The seconds of a whole step before that view.
+  bool has_shared = false;  // Some view of the job has had shares.
   // Since when each has held without a break; infinite: it does not hold.
-  absl::Time calm_since = absl::InfiniteFuture();        // equal speeds in no-wait
   absl::Time misfit_since = absl::InfiniteFuture();      // the links call for other settings
   absl::Time link_bound_since = absl::InfiniteFuture();  // and the coordinator cannot help it
   bool advised = false;                                  // the job has had its LinkBound event
-  bool needs_lock_step = false;  // its script has said so, and says so again in a no-wait view
-  // The member of the present view that has held the others up without a break; -1 = none.
-  Rank bottleneck = -1;
-  absl::Time bottleneck_since = absl::InfiniteFuture();
   friend bool operator==(const TuningWatch&, const TuningWatch&) = default;
 };
 
@@ -569,7 +578,8 @@ struct Job {
   SharedView shared;  // while it holds workers
   JobDigest digest;
   std::optional<GatheredLosses> gathered;
-  ViewTuning tuning;  // of the present view, or the last of a job that is over
+  // How the present view departs from the spec (tuning/retune.h), or the last of a job that is over.
+  ExchangeTuning tuning;
   TuningWatch watch;
   std::map<std::string, Newcomer> newcomers;  // by worker_id
   std::vector<JobMember> gone;          // others go on without them; the oldest first, bounded
@@ -645,6 +655,8 @@ SharedView ShareView(uint64_t number, const std::vector<const WorkerInfo*>& memb
                      const ExchangeTuning& tuning);
 // Place in Job::members; -1 = none.
 Rank RankOf(const Job& job, absl::string_view worker_id);
+// Whether the job has set this worker aside, and it has not rested for another reason since.
+bool WasSetAside(const Job& job, const std::string& worker_id);
 // With fewer it does not start; with fewer left it does not go on.
 size_t LeastToStart(const JobSpec& spec);
 size_t LeastLeft(const JobSpec& spec);

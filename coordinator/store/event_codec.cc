@@ -168,14 +168,14 @@ struct Encoder {
     to->set_job_id(e.job_id);
     *to->mutable_time() = ToProto(e.time);
     to->set_change(static_cast<int>(e.change));
-    if (e.tuning.exchange != ExchangeTuning()) *to->mutable_tuning() = ToProto(e.tuning.exchange);
-    to->set_hides_latency(e.tuning.hides_latency);
+    if (e.tuning != ExchangeTuning()) *to->mutable_tuning() = ToProto(e.tuning);
     to->set_view(e.view);
     for (const WorkerInfo& member : e.members) *to->add_members() = WriteWorker(member);
     for (const event::Departure& departure : e.gone) {
       pb::Departure* gone = to->add_gone();
       gone->set_worker_id(departure.worker_id);
       *gone->mutable_end() = WriteEnd(departure.end);
+      gone->set_set_aside_seconds(absl::ToInt64Seconds(departure.set_aside_for));
     }
     to->mutable_renewed()->Assign(e.renewed.begin(), e.renewed.end());
     to->set_note(e.note);
@@ -277,8 +277,8 @@ absl::StatusOr<Event> ReadRegrouped(const pb::Regrouped& from) {
   e.job_id = from.job_id();
   e.time = FromProto(from.time());
   e.change = static_cast<ViewChange>(from.change());
-  e.tuning = {FromProto(from.tuning()), from.hides_latency()};
-  const std::vector<int64_t>& shares = e.tuning.exchange.shares;
+  e.tuning = FromProto(from.tuning());
+  const std::vector<int64_t>& shares = e.tuning.shares;
   const auto is_share = [](int64_t n) { return n >= 1 && n <= ExchangeTuning::kFullShare; };
   e.kept = from.kept();
   for (const pb::Worker& member : from.members()) e.members.push_back(ReadWorker(member));
@@ -289,7 +289,8 @@ absl::StatusOr<Event> ReadRegrouped(const pb::Regrouped& from) {
   }
   e.view = from.view();
   for (const pb::Departure& gone : from.gone()) {
-    e.gone.push_back({gone.worker_id(), ReadEnd(gone.end())});
+    e.gone.push_back(
+        {gone.worker_id(), ReadEnd(gone.end()), absl::Seconds(gone.set_aside_seconds())});
   }
   e.renewed.assign(from.renewed().begin(), from.renewed().end());
   e.note = from.note();

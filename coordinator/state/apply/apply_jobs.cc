@@ -80,7 +80,7 @@ void TakeWorkersAway(absl::Time now, Job* job, ClusterState* state) {
   job->view = job->first_view = 0;
   job->view_size = 0;
   job->tuning = {};
-  job->watch = {.advised = job->watch.advised};
+  job->watch = {.has_shared = job->watch.has_shared, .advised = job->watch.advised};
   if (!job->members.empty()) {
     job->former.clear();
     job->index.former = std::exchange(job->index.ranks, {});
@@ -274,11 +274,10 @@ void JobApplier::operator()(const event::JobCheckpointed& e) const {
     job->spec.script.ddp ? CountProgramSave(e.checkpoint, job) : CountProgress(job);
     if (IsReached(*job, e.checkpoint)) job->pause->checkpoint = e.checkpoint;
   } else {
-    // Earlier ones may become whole when a worker is ahead: by many, out of lock step.
-    constexpr size_t kMaxAhead = 128;
+    // The one before may become whole while a worker is ahead.
     const auto known = std::ranges::find(unfinished, e.checkpoint.name, &JobCheckpoint::name);
     if (known == unfinished.end()) {
-      Learn(e.checkpoint, keep + (job->tuning.exchange.no_wait() ? kMaxAhead : 1), &unfinished);
+      Learn(e.checkpoint, keep + 1, &unfinished);
     } else {
       std::set<std::string> writers = std::move(known->written_by);
       writers.insert(e.checkpoint.written_by.begin(), e.checkpoint.written_by.end());
@@ -400,7 +399,7 @@ void JobApplier::operator()(const event::JobEnded& e) const {
   job->watch = {};
   job->notes.assign(e.notes.begin(), e.notes.end());
   job->revision = e.revision;
-  if (e.tuning != ExchangeTuning()) job->tuning.exchange = e.tuning;
+  if (e.tuning != ExchangeTuning()) job->tuning = e.tuning;
   FreeWorkers(*job, state);
   job->newcomers.clear();
   job->resting.clear();

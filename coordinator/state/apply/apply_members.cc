@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "coordinator/state/apply/apply_parts.h"
+#include "coordinator/state/members/set_aside.h"
 #include "coordinator/state/members/sides.h"
 
 namespace gg {
@@ -17,7 +18,9 @@ namespace {
 // as long as they try, and seldom is another one soon: 5 minutes at once.
 void SendToRest(const std::string& worker_id, bool reached, absl::Time now, Job* job) {
   constexpr absl::Duration kFirst = absl::Seconds(10), kLongest = absl::Minutes(5);
-  const auto is_over = [&](const auto& entry) { return entry.second.until + kLongest < now; };
+  const auto is_over = [&](const auto& entry) {
+    return entry.second.until + std::max(kLongest, entry.second.set_aside_for) < now;
+  };
   // Only each time that their number doubles, since thousands may leave at once.
   if (std::has_single_bit(job->resting.size())) std::erase_if(job->resting, is_over);
   const auto entry = job->resting.try_emplace(worker_id).first;
@@ -25,7 +28,15 @@ void SendToRest(const std::string& worker_id, bool reached, absl::Time now, Job*
   if (is_over(*entry)) rest.times = 0;
   if (!reached) rest.times = std::max(rest.times, 5);
   rest.until = now + std::min(kFirst * (1 << std::min(rest.times, 5)), kLongest);
+  rest.set_aside_for = absl::ZeroDuration();
   ++rest.times;
+}
+
+// A job that is short of members takes back at once those that it has set aside.
+void RecallSetAside(absl::Time now, Job* job) {
+  for (auto& [id, rest] : job->resting) {
+    if (rest.set_aside_for > absl::ZeroDuration()) rest.until = std::min(rest.until, now);
+  }
 }
 
 // A worker that becomes a member. A restarted coordinator knows of it what the event says.
@@ -36,8 +47,11 @@ JobMember TakeNewcomer(const WorkerInfo& info, absl::Time now, Job* job) {
     member = std::move(newcomer->second.member);
     job->newcomers.erase(newcomer);
   }
-  std::erase_if(job->gone,
-                [&](const JobMember& m) { return m.worker.worker_id == info.worker_id; });
+  std::erase_if(job->gone, [&](const JobMember& former) {
+    if (former.worker.worker_id != info.worker_id) return false;
+    member.pace.speed = former.pace.speed;
+    return true;
+  });
   member.joined = now;
   return member;
 }
@@ -64,11 +78,10 @@ void SetTuning(const event::JobRegrouped& e, Job* job) {
   if (e.change == ViewChange::kTuned) {
     watch.tuned_at = e.time;
     watch.tuned_view = e.view;
-    if (job->tuning.exchange.no_wait() && !e.tuning.exchange.no_wait()) ++watch.returns;
-    MakeRoomFor(e.note, job);
+    watch.step_before = RecentSteps(job->members.front().pace, 0).whole_step();
   }
-  watch.bottleneck = -1;
-  watch.bottleneck_since = absl::InfiniteFuture();
+  if (e.change == ViewChange::kTuned || e.note == kSetAside) MakeRoomFor(e.note, job);
+  watch.has_shared |= !e.tuning.shares.empty();
   job->tuning = e.tuning;
 }
 
@@ -138,12 +151,17 @@ void MembersApplier::operator()(const event::JobRegrouped& e) const {
     if (all_midway) InheritEpochs(*member, &job->members);
     JobMember& gone = job->gone.emplace_back();
     gone.worker = member->worker;
+    gone.pace.speed = member->pace.speed;
     SetEnd(departure.end, &gone);
     const bool unreached = e.change == ViewChange::kEvicted &&
                            (e.note == kPartitioned || member->joined != absl::InfiniteFuture());
-    if (e.change == ViewChange::kLost || e.change == ViewChange::kEvicted ||
-        gone.phase == MemberPhase::kFailed)
+    if (departure.set_aside_for > absl::ZeroDuration()) {
+      job->resting[departure.worker_id] = {.until = e.time + departure.set_aside_for,
+                                           .set_aside_for = departure.set_aside_for};
+    } else if (e.change == ViewChange::kLost || e.change == ViewChange::kEvicted ||
+               gone.phase == MemberPhase::kFailed) {
       SendToRest(departure.worker_id, !unreached, e.time, job);
+    }
     FreeWorker(job->id, departure.worker_id, state);
   }
   const auto kept =
@@ -156,6 +174,7 @@ void MembersApplier::operator()(const event::JobRegrouped& e) const {
   }
   IndexMembers(job);
   job->gathered.reset();
+  if (e.size() < LeastLeft(job->spec)) RecallSetAside(e.time, job);
   if (e.size() > 0) {
     state->last_view = std::max(state->last_view, e.view);
     job->view = e.view;
@@ -167,7 +186,8 @@ void MembersApplier::operator()(const event::JobRegrouped& e) const {
   }
   if (e.change == ViewChange::kRenewed && e.renewed.empty()) ++job->interruptions;
   job->complaint.reset();
-  AddNote(state->options, {e.time, !e.gone.empty(), e.note, e.message, e.worker_id}, job);
+  const bool warns = !e.gone.empty() && e.note != kSetAside;
+  AddNote(state->options, {e.time, warns, e.note, e.message, e.worker_id}, job);
 }
 
 void MembersApplier::operator()(const event::NewcomerAssigned& e) const {

@@ -46,7 +46,7 @@ void SetSharedView(const SharedView& decided, Job* job) {
   std::vector<const WorkerInfo*> members;
   members.reserve(static_cast<size_t>(job->view_size));
   for (Rank rank = 0; rank < job->view_size; ++rank) members.push_back(&job->members[rank].worker);
-  job->shared = ShareView(job->view, members, job->tuning.exchange);
+  job->shared = ShareView(job->view, members, job->tuning);
 }
 
 Job* FindToChange(ClusterState* state, const std::string& id) {

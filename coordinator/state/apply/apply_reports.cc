@@ -10,6 +10,9 @@
 namespace gg {
 namespace {
 
+// How many reports are kept of each member.
+constexpr size_t kReportsOfSmallJob = 128, kReportsOfLargeJob = 16;
+
 // Also false for what is no number, or beyond all reason.
 bool IsMeasured(double value) {
   return value > 1e-12 && value < 1e15;
@@ -19,7 +22,7 @@ void NotePace(const event::MemberProgressed& e, Job* job) {
   const ProgressReport& report = e.report;
   JobMember& member = job->members[e.rank];
   MemberPace& pace = member.pace;
-  if (e.view == job->view && !pace.entered.has_value()) pace.entered = {e.time, report.step};
+  if (e.view == job->view && !pace.entered.has_value()) pace.entered = e.time;
   const auto keep = [](double value, double* known) {
     if (IsMeasured(value)) *known = value;
   };
@@ -47,8 +50,10 @@ void NotePace(const event::MemberProgressed& e, Job* job) {
   const double typical =
       IsLarge(*job) ? job->digest.typical_step : TypicalStepOfOthers(*job, e.rank);
   AddSteps({steps, total(report.step_seconds), total(report.step_data_seconds),
-            total(report.step_wait_seconds), total(report.step_uncontended_seconds)},
-           job->spec.workers.straggler_factor * typical, e.time, &pace);
+            total(report.step_wait_seconds), total(report.step_uncontended_seconds),
+            steps * static_cast<double>(report.sharing.samples)},
+           job->spec.workers.straggler_factor * typical,
+           IsLarge(*job) ? kReportsOfLargeJob : kReportsOfSmallJob, e.time, &pace);
 }
 
 }  // namespace

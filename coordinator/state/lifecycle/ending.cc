@@ -14,6 +14,7 @@ JobProgress ProgressAtEnd(const Job& job, const event::JobEnded& ended) {
   JobProgress progress = job.members.empty() ? job.progress : Summarise(job, ended.time);
   progress.last_updated = ended.time;
   progress.eta_seconds = -1;
+  progress.speed_use.reset();
   progress.curve = Curve(job);
   if (!ended.result.has_value()) return progress;
   const JobResult& result = *ended.result;
@@ -56,9 +57,10 @@ Job JobAfter(const ClusterState& state, const Job& job, const std::vector<Event>
 
 void Seal(const Job& job, const Culprit& culprit, event::JobEnded* ended) {
   ended->progress = ProgressAtEnd(job, *ended);
+  if (ended->result.has_value()) ended->result->speed_use = ended->progress.total_speed_use;
   ended->notes.assign(job.notes.begin(), job.notes.end());
   ended->revision = job.revision;
-  ended->tuning = WithDefaults(job.tuning.exchange, DefaultTuningOf(job));
+  ended->tuning = WithDefaults(job.tuning, DefaultTuningOf(job));
   ended->culprit = culprit.rank;
   for (Rank rank = 0; rank < static_cast<Rank>(job.members.size()); ++rank) {
     MemberEnd& end = ended->members.emplace_back(EndOf(job.members[rank]));

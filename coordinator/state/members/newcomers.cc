@@ -325,8 +325,18 @@ Decision Recruit(const ClusterState& state, absl::Time now) {
   if (spare.empty()) return {};
   for (const auto& [number, job] : state.jobs) {
     if (job.spec.script.ddp) continue;  // its world is fixed
-    if (!IsInFullSwing(job) || (IsNearEnd(job) && !HasLostMembers(job))) continue;
-    Decision decision = InviteReachable(state, job, spare, now);
+    if (!IsInFullSwing(job)) continue;
+    std::vector<const Worker*> wanted = spare;
+    if (IsNearEnd(job)) {
+      // A job of unknown length still tries again those that it has set aside.
+      const bool retries =
+          job.progress.total_steps == 0 || job.members.size() < LeastLeft(job.spec);
+      const bool has_lost = HasLostMembers(job);
+      std::erase_if(wanted, [&](const Worker* worker) {
+        return !(WasSetAside(job, worker->info.worker_id) ? retries : has_lost);
+      });
+    }
+    Decision decision = InviteReachable(state, job, std::move(wanted), now);
     if (!decision.events.empty()) return decision;
   }
   return {};

@@ -38,6 +38,7 @@ std::vector<event::Departure> Departures(const Job& job, const LeaverTable& leav
     departure.end = EndOf(member);
     departure.end.phase = leaver != nullptr ? leaver->phase : MemberPhase::kFailed;
     departure.end.reason = leaver != nullptr ? leaver->reason : member.reason;
+    if (leaver != nullptr) departure.set_aside_for = leaver->set_aside_for;
   }
   return gone;
 }
@@ -86,7 +87,7 @@ uint64_t OldestEpochOfMembers(const Job& job) {
 // Without the sample ring nothing tells workers that one of them has not finished an epoch.
 std::optional<uint64_t> EpochToReopen(const Job& job, const LeaverTable& leavers) {
   std::optional<uint64_t> oldest;
-  if (!job.tuning.exchange.no_wait() && !job.tuning.exchange.ring_paused) return oldest;
+  if (!job.tuning.ring_paused) return oldest;
   for (const Rank rank : Remaining(job, -1)) {
     if (leavers[rank] == nullptr) continue;
     const uint64_t epoch = EpochReachedBy(job, job.members[rank]);
@@ -126,7 +127,7 @@ Decision Regroup(const ClusterState& state, const Job& job, const Regrouping& ho
   Decision decision;
   decision.job_id = job.id;
   decision.log.push_back(absl::StrCat(Describe(job), ": ", regrouped.message));
-  SharedView shared = ShareView(regrouped.view, members, regrouped.tuning.exchange);
+  SharedView shared = ShareView(regrouped.view, members, regrouped.tuning);
   shared.first_epoch = OldestEpochOfMembers(job);
   regrouped.shared = shared;
   decision.events.push_back(std::move(regrouped));

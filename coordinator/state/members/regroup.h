@@ -19,6 +19,7 @@ struct Leaver {
   Rank rank = 0;
   MemberPhase phase = MemberPhase::kLost;
   std::string reason;
+  absl::Duration set_aside_for = {};  // As in Rest.
 };
 
 struct Regrouping {
@@ -29,7 +30,7 @@ struct Regrouping {
   std::string note;                  // one CamelCase word
   std::string message;               // what has happened; how many go on is added
   std::string worker_id;
-  std::optional<ViewTuning> tuning;  // empty: the job's is carried over (tuning/shares.h)
+  std::optional<ExchangeTuning> tuning;  // empty: the job's is carried over (tuning/shares.h)
 };
 
 // `job` is RUNNING or COMPLETING, and somebody goes on or has finished.

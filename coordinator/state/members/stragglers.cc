@@ -11,7 +11,8 @@
 #include "absl/strings/str_format.h"
 #include "coordinator/state/lifecycle/orders.h"
 #include "coordinator/state/members/regroup.h"
-#include "core/spec/exchange/plan.h"
+#include "coordinator/state/tuning/shares.h"
+#include "coordinator/state/tuning/step_model.h"
 
 namespace gg {
 namespace {
@@ -130,6 +131,14 @@ Slowness Measure(const Job& job, Rank rank, const SortedPaces& all) {
                             : lost;
 }
 
+// A smaller share may be all that the member needs. It does not help against a freeze.
+bool AwaitsSmallerShare(const Job& job, const JobMember& member, const Slowness& lately) {
+  const SharingReport& sharing = member.progress.sharing;
+  return !lately.cause.empty() && SharesBySpeed(job) && sharing.batch > 0 &&
+         sharing.samples > LeastSamples(sharing.rule(), sharing.batch) &&
+         LastFreeze(member.pace) == 0;
+}
+
 // Adds the member to `evicted` if it has to leave.
 Decision JudgeMember(const Job& job, Rank rank, const SortedPaces& all, absl::Time now,
                      std::vector<Leaver>* evicted) {
@@ -151,14 +160,16 @@ Decision JudgeMember(const Job& job, Rank rank, const SortedPaces& all, absl::Ti
   };
   // "network" gives way to a cause of its own, which the job can do something about.
   const bool is_news = !named || (member.slow_cause == "network" && slow.cause != "network");
-  if (!slow.cause.empty() && is_news) {
+  if (!slow.cause.empty() && is_news && (for_long || !AwaitsSmallerShare(job, member, lately))) {
     decision.events.emplace_back(event::MemberPaced{job.id, rank, since, slow.cause, true, now});
     tell(true, "Straggler", DescribeStraggler(job, rank, Measure(job, rank, all)));
   } else if (named && lately.cause.empty() && HasRecovered(member.pace) &&
              now >= member.pace.named_at + kMinNamedTime) {
     decision.events.emplace_back(event::MemberPaced{job.id, rank, since, ""});
     tell(false, "StragglerRecovered",
-         absl::StrCat(Describe(job, rank), " is as fast as the others again"));
+         absl::StrCat(Describe(job, rank), job.tuning.shares.empty()
+                                               ? " is as fast as the others again"
+                                               : " keeps pace with the others"));
   } else if (since != member.slow_since) {
     decision.events.emplace_back(event::MemberPaced{job.id, rank, since, member.slow_cause});
   }

@@ -4,6 +4,7 @@
 // with all waiting, takes spec.workers.straggler_factor times as long as the median of the others.
 // It is named once it has lost enough own time by that (tuning/pace.h), or when all of its reports
 // have been slow for long. Only the latter evicts it, with spec.workers.stragglers: evict.
+// Steps are compared whole, so a member that keeps pace with a smaller share is not slow.
 // Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_COORDINATOR_STATE_MEMBERS_STRAGGLERS_H_
 #define GOSSIPGRAD_COORDINATOR_STATE_MEMBERS_STRAGGLERS_H_

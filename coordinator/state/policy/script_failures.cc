@@ -6,6 +6,7 @@
 
 #include "absl/strings/ascii.h"
 #include "coordinator/state/lifecycle/orders.h"
+#include "coordinator/state/members/set_aside.h"
 #include "coordinator/state/policy/machine_health.h"
 #include "coordinator/state/policy/restarts.h"
 #include "coordinator/state/policy/worker_lost.h"
@@ -63,7 +64,9 @@ Decision ContinueScript(const ScriptFailure& failure) {
   const Job& job = failure.job;
   const WorkerLoss& loss = failure.loss;
   if (failure.is_everywhere || !failure.may_retry) return EndWith(failure);
-  if (CountWithModel(job, loss.rank) >= LeastLeft(job.spec)) return LoseFailedWorker(failure);
+  const size_t left = CountWithModel(job, loss.rank);
+  if (left > 0 && left + CountSetAside(failure.state, job) >= LeastLeft(job.spec))
+    return LoseFailedWorker(failure);
   const bool is_stuck = failure.is_repeated && job.futile_restarts > 0;
   if (is_stuck || job.checkpoints.empty() || !MayRestart(job)) return EndWith(failure);
   return Restart(failure.state, job, {RestartCause::kProgram, DescribeLoss(job, loss), loss.rank},

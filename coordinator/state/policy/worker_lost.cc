@@ -9,6 +9,7 @@
 #include "coordinator/state/lifecycle/job_life.h"
 #include "coordinator/state/lifecycle/orders.h"
 #include "coordinator/state/members/regroup.h"
+#include "coordinator/state/members/set_aside.h"
 #include "coordinator/state/policy/restarts.h"
 
 namespace gg {
@@ -123,7 +124,7 @@ Decision ContinueWithout(const ClusterState& state, const Job& job,
     return BeginAgain(state, job, loss, "no remaining worker has the model", now);
   }
   const size_t least = LeastLeft(job.spec);
-  if (left < least) {
+  if (left == 0 || left + CountSetAside(state, job) < least) {
     return BeginAgain(state, job, loss,
                       left == 0 ? ""
                                 : absl::StrCat(CountWorkers(left), left == 1 ? " is" : " are",

@@ -33,13 +33,10 @@ constexpr double kBoundPartnersShare = 0.05;  // for both, of partners that noth
 constexpr double kTransferStepShare = 0.8;  // that the bytes of one step may take
 // A large model's message is encoded before it leaves and decoded after it, within the same step.
 constexpr double kLargeParameters = 5e7, kLargeTransferStepShare = 0.65;
-// In lock step the receiver admits a message first; then it travels one way.
-constexpr double kLockStepRoundTrips = 1.5;
-// TCP's window, not the link, limits a message that takes no more round trips.
-constexpr double kWindowRoundTrips = 1;
-// The exchange keeps up if workers in lock step wait less, or the link carries so much of it.
+// The receiver admits a message first; then it travels one way.
+constexpr double kMessageRoundTrips = 1.5;
+// The exchange keeps up if workers wait less.
 constexpr double kHiddenWaitShare = 0.1;
-constexpr double kCarriedShare = 0.7;
 constexpr double kRingLinkShare = 0.1;
 constexpr double kRingRoundTripSteps = 0.5;
 // The values of fragments and of period that are tried.
@@ -114,7 +111,7 @@ double OwnerSeconds(const ExchangePlan& plan, const LinkFacts& link) {
   return SignOwnerSeconds(link.parameters / strips, link.workers, link.owner_cpus);
 }
 
-// The times of an exchange in lock step, in seconds per step.
+// The times of an exchange, in seconds per step.
 struct Timing {
   ExchangePlan plan;
   double transfer = 0, latency = 0;  // with each partner
@@ -128,7 +125,7 @@ Timing TimingOf(const ExchangeSpec& exchange, const LinkFacts& link) {
   const auto partners = static_cast<double>(t.plan.partners);
   t.transfer =
       link.parameters * BytesPerStep(exchange, t.plan, link) / partners / link.bytes_per_second;
-  t.latency = kLockStepRoundTrips * link.round_trip_seconds / t.plan.steps_per_exchange;
+  t.latency = kMessageRoundTrips * link.round_trip_seconds / t.plan.steps_per_exchange;
   const double whole = t.transfer + t.latency + OwnerSeconds(t.plan, link);
   const double step = link.step_seconds;
   if (t.plan.fresh_workers > 0) {
@@ -152,17 +149,6 @@ Timing TimingOf(const ExchangeSpec& exchange, const LinkFacts& link) {
   return t;
 }
 
-// Leaving lock step ends reproducibility, so it is only for a round trip that no step hides.
-bool SuitsNoWait(const ExchangeSpec& exchange, const LinkFacts& link) {
-  const Timing t = TimingOf(exchange, link);
-  const bool carried =
-      t.transfer <= TransferShare(link) * link.step_seconds ||
-      (exchange.encoding == "int8" &&
-       t.transfer * t.plan.steps_per_exchange <= kWindowRoundTrips * link.round_trip_seconds);
-  return carried && t.plan.overlap == OverlapMode::kStep &&
-         t.transfer + t.latency > link.step_seconds;
-}
-
 // Whether the job has said nothing that only gossip could honour.
 bool MayBecomeSignMean(const ExchangeSpec& exchange) {
   const FreeFields free = FreeFieldsOf(exchange);
@@ -173,21 +159,22 @@ bool MayBecomeSignMean(const ExchangeSpec& exchange) {
 }
 
 // `algorithm` is empty if the job's own is sign-mean.
-std::vector<ViewTuning> SignCandidates(const ExchangeSpec& exchange, const std::string& algorithm) {
-  std::vector<ViewTuning> all = {{{.algorithm = algorithm}}};
+std::vector<ExchangeTuning> SignCandidates(const ExchangeSpec& exchange,
+                                           const std::string& algorithm) {
+  std::vector<ExchangeTuning> all = {{.algorithm = algorithm}};
   if (!FreeFieldsOf(exchange).fragments) return all;
   for (const int64_t divisor : kDivisors)
-    all.push_back({{.fragments = divisor, .algorithm = algorithm}});
+    all.push_back({.fragments = divisor, .algorithm = algorithm});
   return all;
 }
 
 // Variations of the spec's own settings, which come first. `link` has no defaults.
-std::vector<ViewTuning> GossipCandidates(const JobSpec& spec, const LinkFacts& link) {
+std::vector<ExchangeTuning> GossipCandidates(const JobSpec& spec, const LinkFacts& link) {
   const FreeFields free = FreeFieldsOf(spec.exchange);
-  std::vector<ViewTuning> all(1);
+  std::vector<ExchangeTuning> all(1);
   const auto vary = [&](auto field, const auto& values) {
-    for (const ViewTuning& tuning : std::vector(all)) {
-      for (const auto& value : values) all.emplace_back(tuning).exchange.*field = value;
+    for (const ExchangeTuning& tuning : std::vector(all)) {
+      for (const auto& value : values) all.emplace_back(tuning).*field = value;
     }
   };
   const Timing own = TimingOf(spec.exchange, link);
@@ -195,49 +182,41 @@ std::vector<ViewTuning> GossipCandidates(const JobSpec& spec, const LinkFacts& l
   const double enough = (own.transfer / TransferShare(link) + own.latency) / link.step_seconds;
   constexpr int64_t kMaxDivisor = std::ranges::max(kDivisors);
   for (const int64_t divisor : kDivisors) {
-    if (free.fragments) all.push_back({{.fragments = divisor}});
-    if (free.period) all.push_back({{.period = divisor}});
+    if (free.fragments) all.push_back({.fragments = divisor});
+    if (free.period) all.push_back({.period = divisor});
     if (free.fragments && free.period && enough > kMaxDivisor)
-      all.push_back({{.fragments = kMaxDivisor, .period = divisor}});
+      all.push_back({.fragments = kMaxDivisor, .period = divisor});
     if (plan.overlap != OverlapMode::kNone &&
         static_cast<double>(divisor) >= enough * static_cast<double>(plan.fragments))
       break;
   }
   for (int64_t count = 1; free.partners && !plan.streams && count <= kMaxTunedPartners; ++count) {
-    if (count != plan.partners) all.push_back({{.partners = count}});
+    if (count != plan.partners) all.push_back({.partners = count});
   }
   if (free.encoding) vary(&ExchangeTuning::encoding, std::array{"bf16", "int8"});
   if (free.overlap && spec.exchange.overlap != "step") {
     vary(&ExchangeTuning::overlap, std::array{"step"});
     // Fragments and periods overlap with whole steps anyway.
-    std::erase_if(all, [](const ViewTuning& tuning) {
-      return tuning.exchange.overlap.empty() &&
-             tuning.exchange.fragments + tuning.exchange.period > 0;
+    std::erase_if(all, [](const ExchangeTuning& tuning) {
+      return tuning.overlap.empty() && tuning.fragments + tuning.period > 0;
     });
-  }
-  if (!free.overlap || spec.exchange.partners > 1 || !MayStopWaiting(spec)) return all;
-  for (const ViewTuning& tuning : std::vector(all)) {
-    if (tuning.exchange.period == 0 && tuning.exchange.partners == 0 &&
-        SuitsNoWait(WithSettings(spec.exchange, link, tuning.exchange, /*no_wait=*/true), link))
-      all.push_back({tuning.exchange, /*hides_latency=*/true});
   }
   return all;
 }
 
 // The defaults first, then one fresh partner, and then the settings that send only weights.
-std::vector<ViewTuning> CandidatesWithDefaults(const JobSpec& spec, const LinkFacts& link) {
-  std::vector<ViewTuning> all(1);
+std::vector<ExchangeTuning> CandidatesWithDefaults(const JobSpec& spec, const LinkFacts& link) {
+  std::vector<ExchangeTuning> all(1);
   const FreeFields free = FreeFieldsOf(spec.exchange);
-  if (link.defaults.partners > 1) all.push_back({{.partners = 1}});
+  if (link.defaults.partners > 1) all.push_back({.partners = 1});
 
   LinkFacts plain = link;
   plain.defaults = {};
   const double ring_bytes = 2.0 * sizeof(float) * (link.workers - 1) / link.workers;
   const double max_bytes = std::max<double>(kMaxRingShare * ring_bytes, sizeof(float));
-  for (ViewTuning& tuning : GossipCandidates(spec, plain)) {
-    tuning.exchange.payload = spec.exchange.payload;
-    const ExchangeSpec tuned =
-        WithSettings(spec.exchange, link, tuning.exchange, tuning.hides_latency);
+  for (ExchangeTuning& tuning : GossipCandidates(spec, plain)) {
+    tuning.payload = spec.exchange.payload;
+    const ExchangeSpec tuned = WithSettings(spec.exchange, link, tuning);
     const ExchangePlan plan = PlanOf(tuned, link.workers);
     if (free.partners && plan.partners > kMaxPartnersWithDefaults) continue;
     if (free.encoding && BytesPerStep(tuned, plan, link) > max_bytes) continue;
@@ -246,15 +225,15 @@ std::vector<ViewTuning> CandidatesWithDefaults(const JobSpec& spec, const LinkFa
   return all;
 }
 
-std::vector<ViewTuning> Candidates(const JobSpec& spec, const LinkFacts& link) {
+std::vector<ExchangeTuning> Candidates(const JobSpec& spec, const LinkFacts& link) {
   if (AlgorithmOf(spec.exchange.algorithm).sends_signs) return SignCandidates(spec.exchange, "");
-  std::vector<ViewTuning> all = link.defaults == ExchangeTuning()
-                                    ? GossipCandidates(spec, link)
-                                    : CandidatesWithDefaults(spec, link);
+  std::vector<ExchangeTuning> all = link.defaults == ExchangeTuning()
+                                        ? GossipCandidates(spec, link)
+                                        : CandidatesWithDefaults(spec, link);
   // Only fresh partners get both moments. A first moment without its second spoils rare rows.
   if (PlanOf(WithSettings(spec.exchange, link)).fresh_workers > 0) {
-    std::erase_if(all, [&](const ViewTuning& tuning) {
-      const ExchangePlan plan = PlanOf(WithSettings(spec.exchange, link, tuning.exchange));
+    std::erase_if(all, [&](const ExchangeTuning& tuning) {
+      const ExchangePlan plan = PlanOf(WithSettings(spec.exchange, link, tuning));
       return plan.payload == Payload::kWeightsAndMomentum && plan.fresh_workers == 0;
     });
   }
@@ -267,13 +246,13 @@ std::vector<ViewTuning> Candidates(const JobSpec& spec, const LinkFacts& link) {
 
 // Says why `tuning` has a price that depends on the script, or returns an empty text.
 absl::string_view UnpricedRisk(const JobSpec& spec, const LinkFacts& link,
-                               const ViewTuning& tuning) {
+                               const ExchangeTuning& tuning) {
   const auto is_fresh = [&](const ExchangeTuning& settings) {
     return PlanOf(WithSettings(spec.exchange, link, settings)).fresh_workers > 0;
   };
-  if (!spec.runs_script() || is_fresh(tuning.exchange)) return "";
+  if (!spec.runs_script() || is_fresh(tuning)) return "";
   if (link.has_rare_rows && is_fresh({})) return "the model's rarely used rows learn too slowly";
-  return tuning.exchange.encoding.empty() ? "" : "the rounded weights drown small updates";
+  return tuning.encoding.empty() ? "" : "the rounded weights drown small updates";
 }
 
 bool RingIsTooCostly(const JobSpec& spec, const LinkFacts& link) {
@@ -285,17 +264,14 @@ bool RingIsTooCostly(const JobSpec& spec, const LinkFacts& link) {
 
 // Probes share the link with the exchange and read low. What the job achieves is a lower bound.
 void RaiseToAchieved(const Job& job, LinkFacts& link) {
-  const ExchangeSpec present =
-      WithSettings(job.spec.exchange, link, job.tuning.exchange, job.tuning.exchange.no_wait());
+  const ExchangeSpec present = WithSettings(job.spec.exchange, link, job.tuning);
   const double bytes = TransferSeconds(present, link) * link.bytes_per_second;
   const double whole = link.step_seconds + link.wait_seconds;
-  link.no_wait = job.tuning.exchange.no_wait();
-  link.keeps_up = link.no_wait ? link.bytes_per_second * whole >= kCarriedShare * bytes
-                               : link.wait_seconds < kHiddenWaitShare * whole;
+  link.keeps_up = link.wait_seconds < kHiddenWaitShare * whole;
   if (link.keeps_up) {
     link.bytes_per_second =
         std::max(link.bytes_per_second, bytes / TransferShare(link) / link.step_seconds);
-  } else if (!link.no_wait) {
+  } else {
     const double sending = std::max(whole - link.round_trip_seconds, whole / 2);
     link.bytes_per_second = std::max(link.bytes_per_second, bytes / sending);
   }
@@ -309,12 +285,10 @@ void RaiseToAchieved(const Job& job, LinkFacts& link) {
 }  // namespace
 
 ExchangeSpec WithSettings(const ExchangeSpec& exchange, const LinkFacts& link,
-                          const ExchangeTuning& settings, bool no_wait) {
+                          const ExchangeTuning& settings) {
   JobSpec spec;
   spec.exchange = exchange;
-  ExchangeSpec tuned = Tuned(std::move(spec), WithDefaults(settings, link.defaults)).exchange;
-  if (no_wait && PlanOf(tuned).fresh_workers == 0) tuned.partners = 1;
-  return tuned;
+  return Tuned(std::move(spec), WithDefaults(settings, link.defaults)).exchange;
 }
 
 std::optional<LinkFacts> MeasuredLinks(const Job& job) {
@@ -368,7 +342,7 @@ std::optional<LinkFacts> MeasuredLinks(const Job& job) {
   }
   if (!is_idle) RaiseToAchieved(job, link);
   if (std::ranges::min(signs) > 0) link.signs_seconds = std::ranges::max(signs);
-  if (!job.tuning.exchange.algorithm.empty()) {
+  if (!job.tuning.algorithm.empty()) {
     // The measured steps include it.
     link.signs_seconds = std::min(std::ranges::max(signs), link.step_seconds / 2);
     link.step_seconds -= link.signs_seconds;
@@ -379,6 +353,11 @@ std::optional<LinkFacts> MeasuredLinks(const Job& job) {
 double TransferSeconds(const ExchangeSpec& exchange, const LinkFacts& link) {
   const Timing t = TimingOf(exchange, link);
   return t.transfer * static_cast<double>(t.plan.partners);
+}
+
+double ExchangeSeconds(const ExchangeSpec& exchange, const LinkFacts& link) {
+  const Timing t = TimingOf(exchange, link);
+  return (t.transfer + t.latency) * static_cast<double>(t.plan.partners);
 }
 
 bool LinkMatters(const ExchangeSpec& exchange, const LinkFacts& link) {
@@ -394,53 +373,46 @@ bool LinkMatters(const ExchangeSpec& exchange, const LinkFacts& link) {
 bool IsLinkBound(const ExchangeSpec& exchange, const LinkFacts& link) {
   const double share =
       PlanOf(exchange, link.workers).partners > 1 ? kBoundPartnersShare : kBoundWaitShare;
-  const bool suffers = link.no_wait
-                           ? !link.keeps_up
-                           : link.wait_seconds >= share * (link.step_seconds + link.wait_seconds);
+  const bool suffers = link.wait_seconds >= share * (link.step_seconds + link.wait_seconds);
   return suffers && LinkMatters(exchange, link);
 }
 
-Forecast ForecastOf(const ExchangeSpec& exchange, const LinkFacts& link, const ViewTuning& tuning) {
-  const ExchangeSpec tuned = WithSettings(exchange, link, tuning.exchange, tuning.hides_latency);
-  double seconds = link.step_seconds, delay_steps = 0;
+Forecast ForecastOf(const ExchangeSpec& exchange, const LinkFacts& link,
+                    const ExchangeTuning& tuning) {
+  const ExchangeSpec tuned = WithSettings(exchange, link, tuning);
+  double seconds = link.step_seconds;
   if (tuned.encoding != "fp32") seconds *= 1 + kTieCost;
   if (tuned.encoding == "int8") {
     const bool only_halves = link.parameter_bytes == 2 && PlanOf(tuned).fresh_workers == 0;
     seconds *= 1 + (only_halves ? kInt8Of16BitsCost : kTieCost);
   }
   if (tuned.period > 1) seconds *= 1 + kTieCost;
-  if (!tuning.exchange.algorithm.empty()) {
+  if (!tuning.algorithm.empty()) {
     // The first anchor may take an exact mean. Gossip's final average would take one too.
     const double mean_seconds =
         exchange.final_average ? 0 : 2 * sizeof(float) * link.parameters / link.bytes_per_second;
     seconds = seconds * (1 + kSignsCost) + link.signs_seconds +
               mean_seconds / std::max(1.0, link.total_steps);
   }
-  if (const Timing t = TimingOf(tuned, link); tuning.hides_latency) {
-    // What the link cannot carry is not sent, so each weight's turn comes later.
-    const double backlog = std::max(0.0, t.transfer - link.step_seconds) * t.plan.mix_steps;
-    delay_steps = (link.round_trip_seconds + backlog) / link.step_seconds;
-  } else {
-    seconds += t.first_wait + t.later_waits + t.fresh_waits;
-  }
-  return {seconds, StepsToLoss(tuned, link.workers, link.total_steps, delay_steps)};
+  const Timing t = TimingOf(tuned, link);
+  seconds += t.first_wait + t.later_waits + t.fresh_waits;
+  return {seconds, StepsToLoss(tuned, link.workers, link.total_steps)};
 }
 
-ViewTuning FitToLink(const JobSpec& spec, const LinkFacts& link) {
+ExchangeTuning FitToLink(const JobSpec& spec, const LinkFacts& link) {
   const ExchangeSpec own = WithSettings(spec.exchange, link);
   if (!LinkMatters(own, link)) return {};
-  ViewTuning best;
+  ExchangeTuning best;
   const Forecast own_forecast = ForecastOf(spec.exchange, link, best);
   double least = own_forecast.time_to_loss();
   const ExchangePlan own_plan = PlanOf(own, link.workers);
   const double max_gap = std::max(spec.exchange.max_loss_gap, LossGap(own_forecast.steps));
   const bool takes_risks = spec.exchange.max_loss_gap > ExchangeSpec().max_loss_gap;
-  for (const ViewTuning& tuning : Candidates(spec, link)) {
+  for (const ExchangeTuning& tuning : Candidates(spec, link)) {
     const Forecast forecast = ForecastOf(spec.exchange, link, tuning);
     if (LossGap(forecast.steps) > max_gap) continue;
     if (!takes_risks && !UnpricedRisk(spec, link, tuning).empty()) continue;
-    const ExchangePlan plan = PlanOf(
-        WithSettings(spec.exchange, link, tuning.exchange, tuning.hides_latency), link.workers);
+    const ExchangePlan plan = PlanOf(WithSettings(spec.exchange, link, tuning), link.workers);
     double time = forecast.time_to_loss();
     if (plan.partners < own_plan.partners || plan.fresh_workers < own_plan.fresh_workers)
       time *= kFewerPartnersGain;
@@ -448,14 +420,14 @@ ViewTuning FitToLink(const JobSpec& spec, const LinkFacts& link) {
     best = tuning;
     least = time;
   }
-  best.exchange.ring_paused = RingIsTooCostly(spec, link);
+  best.ring_paused = RingIsTooCostly(spec, link);
   return best;
 }
 
 std::optional<Withheld> WithheldByLossGap(const JobSpec& spec, const LinkFacts& link) {
   JobSpec unbounded = spec;
   unbounded.exchange.max_loss_gap = HUGE_VAL;
-  const ViewTuning tuning = FitToLink(unbounded, link);
+  const ExchangeTuning tuning = FitToLink(unbounded, link);
   const Forecast forecast = ForecastOf(spec.exchange, link, tuning);
   const Forecast allowed = ForecastOf(spec.exchange, link, FitToLink(spec, link));
   if (kWithheldGain * forecast.time_to_loss() > allowed.time_to_loss()) return std::nullopt;
@@ -468,10 +440,10 @@ std::optional<Withheld> WithheldByLossGap(const JobSpec& spec, const LinkFacts& 
 
 bool WaitingPays(const JobSpec& spec, const LinkFacts& link) {
   const FreeFields free = FreeFieldsOf(spec.exchange);
-  return (free.fragments || free.period) && FitToLink(spec, link) == ViewTuning();
+  return (free.fragments || free.period) && FitToLink(spec, link) == ExchangeTuning();
 }
 
-bool StillFits(const JobSpec& spec, const LinkFacts& link, const ViewTuning& present) {
+bool StillFits(const JobSpec& spec, const LinkFacts& link, const ExchangeTuning& present) {
   return std::ranges::any_of(kLinkMargins, [&](double slower) {
     LinkFacts other = link;
     other.bytes_per_second /= slower;

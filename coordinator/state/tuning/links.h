@@ -23,7 +23,6 @@ struct LinkFacts {
   double parameter_bytes = 4;  // of one, without an encoding
   int workers = 0;
   double total_steps = 0;
-  bool no_wait = false;
   bool has_rare_rows = false;    // as any member reports
   bool keeps_up = false;         // the link carries the present exchange in time
   double signs_seconds = 0;      // that sign-mean adds to a step; 0: some member cannot run it
@@ -37,14 +36,16 @@ std::optional<LinkFacts> MeasuredLinks(const Job& job);
 
 // The exchange as a view with these settings runs it.
 ExchangeSpec WithSettings(const ExchangeSpec& exchange, const LinkFacts& link,
-                          const ExchangeTuning& settings = {}, bool no_wait = false);
+                          const ExchangeTuning& settings = {});
 
-// These three take a result of WithSettings.
+// These four take a result of WithSettings.
 // The time in which the link carries the bytes that `exchange` sends per step.
 double TransferSeconds(const ExchangeSpec& exchange, const LinkFacts& link);
+// The same with the round trips. No step is shorter, however little it computes.
+double ExchangeSeconds(const ExchangeSpec& exchange, const LinkFacts& link);
 // Whether the link is slow enough to explain waiting, with `exchange` and the sample ring.
 bool LinkMatters(const ExchangeSpec& exchange, const LinkFacts& link);
-// Whether workers wait, or out of lock step exchange too seldom, and the link explains it. Busy cores alone never do.
+// Whether workers wait, and the link explains it. Busy cores alone never do.
 bool IsLinkBound(const ExchangeSpec& exchange, const LinkFacts& link);
 
 // The functions below are for a job with IsTunable(spec).
@@ -54,16 +55,17 @@ struct Forecast {
   double steps = 1;         // to all-reduce's loss, as a multiple of its steps
   double time_to_loss() const { return step_seconds * steps; }
 };
-Forecast ForecastOf(const ExchangeSpec& exchange, const LinkFacts& link, const ViewTuning& tuning);
+Forecast ForecastOf(const ExchangeSpec& exchange, const LinkFacts& link,
+                    const ExchangeTuning& tuning);
 
 // The settings with the least time to a loss, of those that spec.exchange.max_loss_gap allows. It
 // always allows what costs no more quality than the job's own settings. The result has no shares,
 // and is empty if the settings are the spec's.
-ViewTuning FitToLink(const JobSpec& spec, const LinkFacts& link);
+ExchangeTuning FitToLink(const JobSpec& spec, const LinkFacts& link);
 
 // Settings that would reach a loss clearly sooner than FitToLink's, but for max_loss_gap.
 struct Withheld {
-  ViewTuning tuning;
+  ExchangeTuning tuning;
   double max_loss_gap = 0;  // that allows them, rounded up to hundredths of a nat
   absl::string_view risk;   // why their price may be above the estimate; static, and may be empty
 };
@@ -72,7 +74,7 @@ std::optional<Withheld> WithheldByLossGap(const JobSpec& spec, const LinkFacts& 
 // Whether the spec's settings stay although others would shorten the steps.
 bool WaitingPays(const JobSpec& spec, const LinkFacts& link);
 // Whether FitToLink gives `present`, which has no shares, for a link within a margin of this one.
-bool StillFits(const JobSpec& spec, const LinkFacts& link, const ViewTuning& present);
+bool StillFits(const JobSpec& spec, const LinkFacts& link, const ExchangeTuning& present);
 
 }  // namespace gg
 

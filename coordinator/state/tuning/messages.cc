@@ -3,6 +3,9 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdint>
+#include <map>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
@@ -14,23 +17,33 @@
 namespace gg {
 namespace {
 
-// The smallest shares, by worker.
-std::string SharesText(const Job& job, const std::vector<int64_t>& shares) {
-  constexpr size_t kMaxNamed = 4;
-  std::vector<size_t> ranks;
-  for (size_t rank = 0; rank < shares.size(); ++rank) {
-    if (shares[rank] < ExchangeTuning::kFullShare) ranks.push_back(rank);
+// Joins `parts`, and only counts those between the first and the last few.
+std::string JoinEnds(std::vector<std::string> parts, ptrdiff_t kept, absl::string_view separator) {
+  if (const ptrdiff_t skipped = std::ssize(parts) - 2 * kept; skipped > 1) {
+    parts[kept] = absl::StrCat(skipped, " more");
+    parts.erase(parts.begin() + kept + 1, parts.end() - kept);
   }
-  if (ranks.empty()) return "equal shares of the samples";
-  std::ranges::stable_sort(ranks, {}, [&](size_t rank) { return shares[rank]; });
+  return absl::StrJoin(parts, separator);
+}
+
+// "1 for w2, w6 at 25 %; 4 for w1 at 100 %"
+std::string PartsText(const Job& job, const ShareChange& change) {
+  std::map<int64_t, std::vector<size_t>> ranks_by_samples;
+  for (size_t rank = 0; rank < change.samples.size(); ++rank)
+    ranks_by_samples[change.samples[rank]].push_back(rank);
+  const double fastest = std::ranges::max(change.speeds);
   std::vector<std::string> parts;
-  for (size_t i = 0; i < std::min(ranks.size(), kMaxNamed); ++i) {
-    const double share = static_cast<double>(shares[ranks[i]]) / ExchangeTuning::kFullShare;
-    parts.push_back(
-        absl::StrFormat("%s %.0f %%", job.members[ranks[i]].worker.worker_id, 100 * share));
+  for (const auto& [samples, ranks] : ranks_by_samples) {
+    std::vector<std::string> ids;
+    std::vector<double> speeds;
+    for (const size_t rank : ranks) {
+      ids.push_back(job.members[rank].worker.worker_id);
+      speeds.push_back(change.speeds[rank]);
+    }
+    parts.push_back(absl::StrFormat("%d for %s at %.0f %%", samples, JoinEnds(ids, 2, ", "),
+                                    100 * UpperMedian(speeds) / fastest));
   }
-  if (ranks.size() > kMaxNamed) parts.emplace_back("...");
-  return absl::StrCat("samples by speed (", absl::StrJoin(parts, ", "), " of the fastest)");
+  return JoinEnds(parts, 4, "; ");
 }
 
 std::string LinkText(const ExchangeSpec& exchange, const LinkFacts& link) {
@@ -43,13 +56,12 @@ std::string LinkText(const ExchangeSpec& exchange, const LinkFacts& link) {
 }
 
 // How `chosen` departs from the job's own settings.
-std::string SettingsText(const JobSpec& spec, const LinkFacts& link, const ViewTuning& chosen) {
-  const ExchangeTuning& settings = chosen.exchange;
+std::string SettingsText(const JobSpec& spec, const LinkFacts& link, const ExchangeTuning& chosen) {
   const ExchangeSpec before = WithSettings(spec.exchange, link);
-  const ExchangeSpec after = WithSettings(spec.exchange, link, settings, chosen.hides_latency);
+  const ExchangeSpec after = WithSettings(spec.exchange, link, chosen);
   std::vector<std::string> parts;
-  if (!settings.algorithm.empty()) {
-    parts.push_back("algorithm " + settings.algorithm);
+  if (!chosen.algorithm.empty()) {
+    parts.push_back("algorithm " + chosen.algorithm);
   } else {
     const int64_t partners = PlanOf(after, link.workers).partners;
     if (partners != PlanOf(before, link.workers).partners)
@@ -58,10 +70,9 @@ std::string SettingsText(const JobSpec& spec, const LinkFacts& link, const ViewT
     if (after.overlap != before.overlap) parts.push_back("overlap " + after.overlap);
     if (after.encoding != before.encoding) parts.push_back("encoding " + after.encoding);
   }
-  if (settings.fragments > 0) parts.push_back(absl::StrCat("fragments ", settings.fragments));
-  if (settings.period > 0) parts.push_back(absl::StrCat("period ", settings.period));
-  if (settings.ring_paused) parts.emplace_back("the sample ring paused");
-  if (chosen.hides_latency) parts.emplace_back("no waiting for partners");
+  if (chosen.fragments > 0) parts.push_back(absl::StrCat("fragments ", chosen.fragments));
+  if (chosen.period > 0) parts.push_back(absl::StrCat("period ", chosen.period));
+  if (chosen.ring_paused) parts.emplace_back("the sample ring paused");
   return absl::StrJoin(parts, ", ");
 }
 
@@ -100,30 +111,25 @@ std::string Remedy(const Job& job, const LinkFacts& link, const std::string& obs
 
 }  // namespace
 
-std::string NoWaitMessage(const Job& job, Rank straggler, const std::vector<int64_t>& shares) {
-  return absl::StrCat(
-      Describe(job, straggler),
-      HasFreshPartners(job) ? " is slow, so the others no longer wait for it, and all take "
-                            : " is slow, so workers no longer wait for each other and take ",
-      SharesText(job, shares),
-      job.spec.runs_script() ? ". Step numbers are skipped or repeated from here on, so test "
-                               "job.every(n) instead of job.step % n"
-                             : "",
-      ". The run is no longer bit-reproducible; spec.exchange.adaptive_deadline: false keeps lock "
-      "step");
+std::string SharesMessage(const Job& job, const ShareChange& change) {
+  if (change.shares.empty())
+    return "the workers take equal shares again, since unequal ones gain nothing";
+  return absl::StrFormat(
+      "the workers share each step by speed, for about %.0f %% more samples per second. Their %s, "
+      "and their speeds against the fastest: %s%s",
+      100 * change.gain,
+      job.members.front().progress.sharing.draws_own_batches ? "batches" : "samples",
+      PartsText(job, change),
+      job.watch.has_shared ? ""
+                           : ". A run with shares is not bit-reproducible; "
+                             "spec.exchange.adaptive_deadline: false keeps them equal");
 }
 
-std::string RebalancedMessage(const Job& job, const Rebalancing& rebalancing) {
-  return absl::StrFormat("the workers have drifted %.1f s apart, and now take %s",
-                         rebalancing.drift_seconds, SharesText(job, rebalancing.shares));
-}
-
-std::string TunedMessage(const JobSpec& spec, const LinkFacts& link, const ViewTuning& chosen) {
-  const ExchangeTuning& settings = chosen.exchange;
+std::string TunedMessage(const JobSpec& spec, const LinkFacts& link, const ExchangeTuning& chosen) {
   const ExchangeSpec before = WithSettings(spec.exchange, link);
-  const ExchangeSpec after = WithSettings(spec.exchange, link, settings, chosen.hides_latency);
+  const ExchangeSpec after = WithSettings(spec.exchange, link, chosen);
   std::string text = LinkText(before, link);
-  if (chosen == ViewTuning()) return absl::StrCat(text, ". The job's own settings apply again");
+  if (chosen == ExchangeTuning()) return absl::StrCat(text, ". The job's own settings apply again");
   const Forecast own = ForecastOf(spec.exchange, link, {});
   const Forecast tuned = ForecastOf(spec.exchange, link, chosen);
   absl::StrAppendFormat(&text,
@@ -133,12 +139,11 @@ std::string TunedMessage(const JobSpec& spec, const LinkFacts& link, const ViewT
                         SettingsText(spec, link, chosen), tuned.step_seconds * 1e3,
                         own.step_seconds * 1e3, 100 * (tuned.steps - 1), 100 * (own.steps - 1),
                         LossGap(tuned.steps));
-  if (PlanOf(before).fresh_workers > 0 && after.overlap == "step" && settings.algorithm.empty()) {
+  if (PlanOf(before).fresh_workers > 0 && after.overlap == "step" && chosen.algorithm.empty()) {
     absl::StrAppend(&text,
                     "; the weights are mixed a step late, because on this link each step would "
                     "wait too long for its partners' updates");
   }
-  if (chosen.hides_latency) absl::StrAppend(&text, "; the run is no longer bit-reproducible");
   return text;
 }
 

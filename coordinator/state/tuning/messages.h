@@ -4,9 +4,7 @@
 #ifndef GOSSIPGRAD_COORDINATOR_STATE_TUNING_MESSAGES_H_
 #define GOSSIPGRAD_COORDINATOR_STATE_TUNING_MESSAGES_H_
 
-#include <cstdint>
 #include <string>
-#include <vector>
 
 #include "coordinator/state/job.h"
 #include "coordinator/state/tuning/links.h"
@@ -14,10 +12,9 @@
 
 namespace gg {
 
-std::string NoWaitMessage(const Job& job, Rank straggler, const std::vector<int64_t>& shares);
-std::string RebalancedMessage(const Job& job, const Rebalancing& rebalancing);
+std::string SharesMessage(const Job& job, const ShareChange& change);
 // `chosen` is a result of FitToLink.
-std::string TunedMessage(const JobSpec& spec, const LinkFacts& link, const ViewTuning& chosen);
+std::string TunedMessage(const JobSpec& spec, const LinkFacts& link, const ExchangeTuning& chosen);
 // For a link-bound job that the coordinator cannot tune: what would help, and how much.
 // `obstacle`: why `tune: auto` cannot act; empty if it could.
 std::string LinkBoundMessage(const Job& job, const LinkFacts& link, const std::string& obstacle);

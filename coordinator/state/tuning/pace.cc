@@ -3,6 +3,8 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <ranges>
+#include <utility>
 
 namespace gg {
 namespace {
@@ -22,29 +24,59 @@ constexpr int kMaxRecoveryDoublings = 6;
 constexpr double kNewestWeight = 0.3;
 constexpr double kMaxJump = 2;
 
-constexpr double kKeptSeconds = 20;
-constexpr size_t kMaxReportsKept = 128;
 constexpr size_t kMinReports = 3;
-// Steps have changed for good if the last kMinReports or more differ from the earlier ones so much.
-constexpr double kLastingFactor = 1.5;
-// A report with so much own time, and steps so much longer than those around it, holds a freeze.
+constexpr size_t kSpeedReports = 5;  // Their median is the member's speed.
+// Steps of sizes that differ by less are compared by their time for each sample.
+constexpr double kOtherSizeFactor = 1.3;
+// A member whose steps take so many times as long or as short has another speed.
+constexpr double kOtherSpeedFactor = 1.5;
+constexpr double kMaxFixedPart = 0.98;
 constexpr double kFreezeSeconds = 1;
-constexpr double kFreezeFactor = 2;
+// A stall loses so much time, and its steps take so many times as long as those around it.
+constexpr double kStallSeconds = 0.5;
+constexpr double kStallFactor = 2;
 
-bool AreAlike(double a, double b) {
-  return std::max(a, b) < kLastingFactor * std::min(a, b);
+bool AreWithin(double factor, double a, double b) {
+  return std::max(a, b) <= factor * std::min(a, b);
 }
 
-// Freezes are single reports: a row of slow ones is a slow phase.
-bool HasFrozen(const MemberPace& pace) {
-  const std::deque<StepTotals>& reports = pace.reports;
-  for (size_t i = 1; i < reports.size(); ++i) {
-    const double after = i + 1 < reports.size() ? reports[i + 1].own_step() : 0;
-    const double around = std::max(reports[i - 1].own_step(), after);
-    if (reports[i].own_seconds >= kFreezeSeconds && reports[i].own_step() >= kFreezeFactor * around)
-      return true;
+// The median of the last reports, at the size of the newest.
+SizedStep RecentStep(const MemberPace& pace) {
+  const size_t count = std::min({pace.reports_at_size, pace.reports.size(), kSpeedReports});
+  if (count == 0 || pace.reports.back().samples == 0) return {};
+  std::vector<double> speeds;
+  for (const StepTotals& report : pace.reports | std::views::reverse | std::views::take(count))
+    speeds.push_back(report.samples / report.own_seconds);
+  const double samples = pace.reports.back().step_samples();
+  return {samples, samples / UpperMedian(std::move(speeds))};
+}
+
+// What the member has lost at its former size says nothing about the new one.
+void BeginSize(MemberPace* pace) {
+  pace->former_size = pace->reports_at_size >= kMinReports ? RecentStep(*pace) : SizedStep();
+  pace->reports_at_size = 0;
+  pace->typical_step = 0;
+  pace->excess_seconds = 0;
+}
+
+// Small changes add up, so the size is compared with the oldest that would still count.
+bool HasOtherSize(const MemberPace& pace, const StepTotals& report) {
+  const size_t count = std::min(pace.reports_at_size, pace.reports.size());
+  return count > 0 && !AreWithin(kOtherSizeFactor, report.step_samples(),
+                                 pace.reports[pace.reports.size() - count].step_samples());
+}
+
+void MeasureSpeed(MemberPace* pace) {
+  const SizedStep step = RecentStep(*pace);
+  if (step.samples == 0) return;
+  pace->speed.samples_per_second = step.samples / step.seconds;
+  // Later reports may be about another speed.
+  if (pace->reports_at_size >= kMinReports && pace->reports_at_size <= kSpeedReports &&
+      pace->former_size.samples > 0 &&
+      !AreWithin(kOtherSizeFactor, pace->former_size.samples, step.samples)) {
+    pace->speed.before = pace->former_size;
+    pace->speed.after = step;
   }
-  return false;
 }
 
 }  // namespace
@@ -55,6 +87,7 @@ void StepTotals::Add(const StepTotals& other, double weight) {
   data_seconds += weight * other.data_seconds;
   wait_seconds += weight * other.wait_seconds;
   uncontended_seconds += weight * other.uncontended_seconds;
+  samples += weight * other.samples;
 }
 
 double UpperMedian(std::vector<double> values) {
@@ -64,17 +97,14 @@ double UpperMedian(std::vector<double> values) {
   return *middle;
 }
 
-void AddSteps(const StepTotals& report, double limit, absl::Time now, MemberPace* pace) {
+void AddSteps(const StepTotals& report, double limit, size_t max_reports, absl::Time now,
+              MemberPace* pace) {
   pace->measured_at = now;
-  std::deque<StepTotals>& reports = pace->reports;
-  reports.push_back(report);
-  double seconds = 0;
-  for (const StepTotals& kept : reports) seconds += kept.seconds();
-  while (reports.size() > kMaxReportsKept ||
-         (reports.size() > 2 * kMinReports && seconds - reports.front().seconds() > kKeptSeconds)) {
-    seconds -= reports.front().seconds();
-    reports.pop_front();
-  }
+  if (HasOtherSize(*pace, report)) BeginSize(pace);
+  pace->reports.push_back(report);
+  while (pace->reports.size() > max_reports) pace->reports.pop_front();
+  ++pace->reports_at_size;
+  MeasureSpeed(pace);
 
   double& typical = pace->typical_step;
   if (typical == 0) typical = report.own_step();
@@ -108,15 +138,10 @@ StepTotals RecentSteps(const MemberPace& pace, double seconds) {
   size_t count = 0;
   for (auto report = pace.reports.rbegin(); report != pace.reports.rend(); ++report) {
     const double fits = (seconds - sum.seconds()) / report->seconds();
-    sum.Add(*report, ++count <= kMinReports ? 1 : std::clamp(fits, 0.0, 1.0));
+    if (++count > kMinReports && fits <= 0) break;
+    sum.Add(*report, count <= kMinReports ? 1 : std::min(fits, 1.0));
   }
   return sum;
-}
-
-double LongestReport(const MemberPace& pace) {
-  double longest = 0;
-  for (const StepTotals& report : pace.reports) longest = std::max(longest, report.own_seconds);
-  return longest;
 }
 
 double LastFreeze(const MemberPace& pace) {
@@ -127,23 +152,25 @@ double LastFreeze(const MemberPace& pace) {
   return last.steps > 1 && lost >= kFreezeSeconds ? lost : 0;
 }
 
-double RecentSpeed(const MemberPace& pace, double seconds) {
-  if (pace.reports.empty()) return 0;
-  const StepTotals window = RecentSteps(pace, seconds);
-  const double newest = pace.reports.back().own_step();
-  StepTotals row;
-  size_t count = 0;
-  for (auto report = pace.reports.rbegin();
-       report != pace.reports.rend() && AreAlike(report->own_step(), newest); ++report, ++count) {
-    row.Add(*report);
-  }
-  StepTotals earlier = window;
-  earlier.Add(row, -1);
-  // A worker that freezes now and then is not fast because it is between two freezes.
-  const bool lasting = count >= kMinReports && earlier.steps >= 1 &&
-                       !AreAlike(row.own_step(), earlier.own_step()) &&
-                       (row.own_step() > earlier.own_step() || !HasFrozen(pace));
-  return 1 / (lasting ? row : window).own_step();
+double StallIn(const MemberPace& pace, size_t report) {
+  const std::deque<StepTotals>& reports = pace.reports;
+  if (report == 0 || report + 1 >= reports.size()) return 0;
+  const double around = std::max(reports[report - 1].own_step(), reports[report + 1].own_step());
+  const double lost = reports[report].own_seconds - reports[report].steps * around;
+  return lost >= kStallSeconds && reports[report].own_step() >= kStallFactor * around ? lost : 0;
+}
+
+double FixedSamples(const MemberPace& pace) {
+  const auto [small, large] =
+      std::ranges::minmax(pace.speed.before, pace.speed.after, {}, &SizedStep::samples);
+  const SizedStep now = RecentStep(pace);
+  if (small.samples == 0 || now.samples == 0) return 0;
+  const double slope = (large.seconds - small.seconds) / (large.samples - small.samples);
+  const double part = std::clamp(1 - slope * large.samples / large.seconds, 0.0, kMaxFixedPart);
+  const double fixed = large.samples * part / (1 - part);
+  const SizedStep& then = pace.speed.after;
+  const double expected = then.seconds * (now.samples + fixed) / (then.samples + fixed);
+  return AreWithin(kOtherSpeedFactor, expected, now.seconds) ? fixed : 0;
 }
 
 }  // namespace gg

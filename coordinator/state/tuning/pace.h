@@ -6,7 +6,7 @@
 #ifndef GOSSIPGRAD_COORDINATOR_STATE_TUNING_PACE_H_
 #define GOSSIPGRAD_COORDINATOR_STATE_TUNING_PACE_H_
 
-#include <cstdint>
+#include <cstddef>
 #include <deque>
 #include <optional>
 #include <vector>
@@ -22,18 +22,29 @@ struct StepTotals {
   double data_seconds = 0;  // of own_seconds
   double wait_seconds = 0;
   double uncontended_seconds = 0;  // own_seconds without waiting for a free core; 0 = not known
+  double samples = 0;              // 0 = not known
 
   double seconds() const { return own_seconds + wait_seconds; }
   double own_step() const { return steps > 0 ? own_seconds / steps : 0; }
   double whole_step() const { return steps > 0 ? seconds() / steps : 0; }
+  double step_samples() const { return steps > 0 ? samples / steps : 0; }
   void Add(const StepTotals& other, double weight = 1);
   friend bool operator==(const StepTotals&, const StepTotals&) = default;
 };
 
-struct TimedPosition {
-  absl::Time time;
-  uint64_t step = 0;
-  friend bool operator==(const TimedPosition&, const TimedPosition&) = default;
+// A member's own seconds for a step of some size.
+struct SizedStep {
+  double samples = 0;  // 0 = not known
+  double seconds = 0;
+  friend bool operator==(const SizedStep&, const SizedStep&) = default;
+};
+
+// What is still known of a member's speed after it has left the job.
+struct MemberSpeed {
+  double samples_per_second = 0;  // Of own time, in its last reports; 0 = not known.
+  // Around the last large change of its samples. They show which part of a step is fixed.
+  SizedStep before = {}, after = {};
+  friend bool operator==(const MemberSpeed&, const MemberSpeed&) = default;
 };
 
 // Volatile: a restarted coordinator measures again.
@@ -41,6 +52,10 @@ struct MemberPace {
   std::deque<StepTotals> reports;  // newest last, bounded
   absl::Time measured_at = absl::InfinitePast();
   double typical_step = 0;  // own seconds, smoothed; 0 = not known
+  MemberSpeed speed;
+  // The reports since the last large change of its samples, and the step before that change.
+  size_t reports_at_size = 0;
+  SizedStep former_size;
   // Own time beyond the straggler limit, the steps since it was 0, and when it last was notable.
   double excess_seconds = 0;
   StepTotals in_excess;
@@ -48,7 +63,7 @@ struct MemberPace {
   int times_named = 0;
   absl::Time named_at = absl::InfinitePast();
   double slowness = 0;  // the figure that users see (members/stragglers.h); 0 = not known
-  std::optional<TimedPosition> entered;  // its first report in the present view
+  std::optional<absl::Time> entered;  // its first report in the present view
   // The last known values; 0 = none.
   double link_bytes_per_second = 0;
   double link_round_trip_seconds = 0;
@@ -60,8 +75,9 @@ struct MemberPace {
 double UpperMedian(std::vector<double> values);
 
 // `report` has steps and own time. `limit`: the own seconds of a step from which on the member is
-// slow; 0 = not known.
-void AddSteps(const StepTotals& report, double limit, absl::Time now, MemberPace* pace);
+// slow; 0 = not known. The member keeps `max_reports`.
+void AddSteps(const StepTotals& report, double limit, size_t max_reports, absl::Time now,
+              MemberPace* pace);
 
 // Whether the member has lost enough time to be a straggler, unless the others have lost it too.
 bool HasExcess(const MemberPace& pace);
@@ -76,12 +92,15 @@ bool HasRecovered(const MemberPace& pace);
 
 // The last `seconds` of training, or more to have a few reports.
 StepTotals RecentSteps(const MemberPace& pace, double seconds);
-// The longest own time between two of the recent reports: a freeze, or a long step.
-double LongestReport(const MemberPace& pace);
 // Of the newest report, if that holds a freeze: about how long it was; else 0.
 double LastFreeze(const MemberPace& pace);
-// Steps per own second over the last `seconds`, or since a lasting change in them; 0 = not known.
-double RecentSpeed(const MemberPace& pace, double seconds);
+// The time that the member has lost in one report, if that is far slower than both its neighbours:
+// a freeze, an evaluation or a save. Otherwise 0.
+double StallIn(const MemberPace& pace, size_t report);
+
+// The part of the member's step that does not shrink with its samples, expressed in samples. It is
+// 0 until two sizes were measured, and again once the member's speed has changed.
+double FixedSamples(const MemberPace& pace);
 
 }  // namespace gg
 

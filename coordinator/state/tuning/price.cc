@@ -34,8 +34,7 @@ double MomentumFactor(const ExchangeSpec& exchange, const ExchangePlan& plan) {
 
 }  // namespace
 
-double StepsToLoss(const ExchangeSpec& exchange, int workers, double total_steps,
-                   double delay_steps) {
+double StepsToLoss(const ExchangeSpec& exchange, int workers, double total_steps) {
   const ExchangePlan plan = PlanOf(exchange, workers);
   const double interval = static_cast<double>(plan.fragments) * plan.steps_per_exchange;
   const bool fresh = !plan.streams && plan.overlap != OverlapMode::kStep;
@@ -44,8 +43,7 @@ double StepsToLoss(const ExchangeSpec& exchange, int workers, double total_steps
           ? kSignDriftPerWorker * (workers - 1) * std::pow(interval, kSignIntervalExponent)
           : kDriftPerWorker * (workers - kWorkersWithoutDrift) *
                 std::pow(kDriftPerPartner, plan.partners - 1) * (fresh ? kDriftIfFresh : 1) *
-                MomentumFactor(exchange, plan) *
-                std::pow(interval + delay_steps, kIntervalExponent);
+                MomentumFactor(exchange, plan) * std::pow(interval, kIntervalExponent);
   const double more = std::pow(1 + drift, kDriftExponent) - 1;
   return 1 + more * std::sqrt(kFittedSteps / std::max(kFittedSteps, total_steps));
 }

@@ -9,10 +9,8 @@
 
 namespace gg {
 
-// As a multiple of all-reduce's `total_steps`; at least 1. `workers` >= 2. `delay_steps`: how much
-// later than in lock step a message is mixed.
-double StepsToLoss(const ExchangeSpec& exchange, int workers, double total_steps,
-                   double delay_steps = 0);
+// As a multiple of all-reduce's `total_steps`; at least 1. `workers` >= 2.
+double StepsToLoss(const ExchangeSpec& exchange, int workers, double total_steps);
 
 // The same price as the nats by which a run ends above all-reduce's loss if it takes no extra
 // steps. `steps_to_loss` is a result of StepsToLoss.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The shares of a no-wait view (ExchangeTuning::shares), and when they no longer fit.
-// docs/protocols.md#tuning. Thread-safety: pure functions.
+// Chooses the shares of a view (ExchangeTuning::shares). docs/slow-jobs.md#stragglers.
+// Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_COORDINATOR_STATE_TUNING_SHARES_H_
 #define GOSSIPGRAD_COORDINATOR_STATE_TUNING_SHARES_H_
 
@@ -9,44 +9,36 @@
 #include <optional>
 #include <vector>
 
-#include "absl/time/time.h"
 #include "coordinator/state/job.h"
+#include "coordinator/state/tuning/step_times.h"
 
 namespace gg {
 
-// In proportion to `speeds`, which are positive: the fastest has kFullShare, and none less than 1.
-std::vector<int64_t> SharesOf(const std::vector<double>& speeds);
+// Returns the member's recent samples per second of its own time, or 0 if they are not known.
+double SpeedOf(const JobMember& member);
 
-// The job's tuning for a view of `members`: each keeps its share, and a joiner gets the median. A
-// view of one has no shares.
-ViewTuning CarriedTuning(const Job& job, const std::vector<const WorkerInfo*>& members);
+// Returns whether the job's spec lets the coordinator give shares and set members aside.
+bool SharesBySpeed(const Job& job);
 
-// The functions below need every member to have measured steps in the present view.
+// Returns the job's tuning for a view of `members`. Each keeps its share. A worker that returns gets
+// the share of its former speed, and any other the median. A view of one has no shares.
+ExchangeTuning CarriedTuning(const Job& job, const std::vector<const WorkerInfo*>& members);
 
-// By the members' recent speeds. Equal while there is no straggler and too little is measured.
-std::vector<int64_t> MeasuredShares(const Job& job, bool has_straggler);
-
-// So equal that lock step would not be left again.
-bool HaveEqualSpeeds(const Job& job);
-
-// Follows the member that holds the others up, so that shares by speed would gain a tenth.
-void WatchBottleneck(const Job& job, absl::Time now, TuningWatch* watch);
-// That gain, as 0.1 for a tenth, once the bottleneck has lasted too long to be noise.
-std::optional<double> LastingGain(const Job& job, absl::Time now);
-
-// Until the last member is done, at its recent pace.
-double SecondsLeft(const Job& job);
-
-struct Rebalancing {
-  double drift_seconds = 0;  // between the first and the last member, at the job's mean progress
-  std::vector<int64_t> shares;
+// All vectors are by rank.
+struct ShareChange {
+  std::vector<int64_t> shares;  // Empty for equal ones.
+  std::vector<int64_t> samples;
+  std::vector<double> speeds;  // Samples per own second.
+  double gain = 0;             // 0.1 for a tenth more samples per second.
 };
-// Of a job with shares. Empty while its members are close enough to each other.
-std::optional<Rebalancing> Rebalance(const Job& job);
+// Returns nothing while the present shares should stay.
+std::optional<ShareChange> BetterShares(const Job& job, const StepTimes& times);
 
-// Whether the job mixes with fresh partners. Out of lock step, its members of about the median speed
-// or more then get a full share, and stay in lock step with each other.
-bool HasFreshPartners(const Job& job);
+// Returns whether some member's script needs its present share for more than a moment longer.
+bool AreSharesHeld(const Job& job);
+
+// Returns the seconds until the last member is done at its recent pace; infinite if not known.
+double SecondsLeft(const Job& job);
 
 }  // namespace gg
 

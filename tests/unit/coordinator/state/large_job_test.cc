@@ -102,7 +102,8 @@ class LargeJobTest : public testing::Test {
     report.measured_steps = static_cast<uint32_t>(4 / worker.step_seconds);
     report.step = worker.step += report.measured_steps;
     report.epoch = static_cast<double>(report.step) / 20000;
-    report.step_seconds = worker.step_seconds;
+    report.step_seconds = report.step_uncontended_seconds = worker.step_seconds;
+    report.sharing = {.samples = 32, .batch = 32, .least_batch = 1, .processes = 1};
     Feed(input::WorkerProgress{worker.from, About(), report});
   }
   void Pass(double seconds) {
@@ -312,15 +313,15 @@ TEST_F(LargeJobTest, MembersThatHadFinishedInAnEarlierViewCostOneMore) {
   EXPECT_EQ(job().state, JobState::kSucceeded);
 }
 
-TEST_F(LargeJobTest, RareReportsNameStragglersAndEndLockStep) {
+TEST_F(LargeJobTest, RareReportsGiveASlowWorkerItsShare) {
   Start(200);
   Pass(12);
   EXPECT_THAT(Notes("Straggler"), IsEmpty());
   workers_[17].step_seconds = 0.5;
-  Pass(10);
-  EXPECT_THAT(Notes("Straggler"), ElementsAre(HasSubstr("worker-17 ")));
-  ASSERT_THAT(job().tuning.exchange.shares, SizeIs(200));
-  EXPECT_LT(job().tuning.exchange.shares[17], job().tuning.exchange.shares[18]);
+  Pass(20);
+  EXPECT_THAT(Notes("Shares"), ElementsAre(HasSubstr("worker-17 at 20 %")));
+  ASSERT_THAT(job().tuning.shares, SizeIs(200));
+  EXPECT_LT(job().tuning.shares[17], job().tuning.shares[18]);
 }
 
 TEST_F(LargeJobTest, ASlowdownOfAllNamesNobody) {

@@ -8,7 +8,6 @@
 #include <cmath>
 #include <cstdint>
 #include <limits>
-#include <numeric>
 #include <string>
 #include <utility>
 #include <variant>
@@ -49,7 +48,7 @@ class TuningTest : public testing::Test {
   }
 
   const Job& job() const { return *FindJob(state_, "job"); }
-  const ExchangeTuning& tuning() const { return job().tuning.exchange; }
+  const ExchangeTuning& tuning() const { return job().tuning; }
   input::About About() const { return {"j", job().view}; }
   static input::Speaker From(const ModelledWorker& w) { return {w.id, w.session}; }
 
@@ -124,7 +123,6 @@ class TuningTest : public testing::Test {
     report.epoch = static_cast<double>(report.step * spec_.train.epochs) / total_steps_;
     report.measured_steps = std::exchange(w.starts, false) ? 0 : std::lround(done.steps);
     report.step_seconds = done.own_step() * (0.95 + 0.001 * rng_.Below(100));
-    report.step_uncontended_seconds = has_own_cores_ ? report.step_seconds : 0;
     report.step_wait_seconds = done.wait_seconds / done.steps;
     report.link_bytes_per_second = w.uplink * link_.bytes_per_second;
     report.link_round_trip_seconds = link_.round_trip_seconds;
@@ -136,15 +134,11 @@ class TuningTest : public testing::Test {
     constexpr double kSlice = 0.05;
     for (int64_t slice = 0; slice < std::lround(seconds / kSlice); ++slice) {
       now_ += absl::Seconds(kSlice);
-      for (size_t rank = 0; rank < workers_.size(); ++rank) {
-        ModelledWorker& w = workers_[rank];
-        const std::vector<int64_t>& shares = tuning().shares;
-        const double steps =
-            w.frozen ? 0 : kSlice / (shares.empty() ? LockStepSeconds() : w.step_seconds);
+      for (ModelledWorker& w : workers_) {
+        const double steps = kSlice / LockStepSeconds();
         const double own = w.frozen ? kSlice : steps * w.step_seconds;
         w.unreported.Add({steps, own, 0, kSlice - own});
-        const double sum = std::accumulate(shares.begin(), shares.end(), 0.0);
-        w.position += shares.empty() ? steps : steps * sum / std::ssize(shares) / shares[rank];
+        w.position += steps;
         if (steps > 0 && w.unreported.steps >= 1 && w.unreported.seconds() > 0.19) Report(w);
       }
     }
@@ -181,7 +175,6 @@ class TuningTest : public testing::Test {
   uint64_t total_steps_ = 100000;
   LinkFacts link_;
   double busy_wait_ = 0, signs_seconds_ = 0;
-  bool has_own_cores_ = false;  // Otherwise the workers do not say how long they wait for one.
   std::string lacks_memory_, has_rare_rows_;  // ids of workers
   std::vector<ModelledWorker> workers_;
   std::vector<Event> stored_;

@@ -3,7 +3,6 @@
 // How the coordinator fits the exchange to slow links.
 #include "coordinator/state/tuning/messages.h"
 #include "coordinator/state/tuning/price.h"
-#include "coordinator/state/tuning/shares.h"
 #include "core/spec/exchange/defaults.h"
 #include "core/spec/script_rules.h"
 #include "gmock/gmock.h"
@@ -81,7 +80,7 @@ TEST_F(TuningTest, TheForecastOfSignsCountsTheAnswersThatAStepDoesNotHide) {
                     .workers = 2,
                     .total_steps = 5000};
   EXPECT_GT(ForecastOf(spec_.exchange, link, {}).step_seconds, 1);
-  EXPECT_EQ(ForecastOf(spec_.exchange, link, {{.fragments = 4}}).step_seconds, 0.5);
+  EXPECT_EQ(ForecastOf(spec_.exchange, link, {.fragments = 4}).step_seconds, 0.5);
   link.owner_cpus = 8;
   EXPECT_EQ(ForecastOf(spec_.exchange, link, {}).step_seconds, 0.5);
 }
@@ -90,7 +89,7 @@ TEST_F(TuningTest, SignsReplaceNothingThatTheJobHasSet) {
   total_steps_ = 5000;
   SetLink(80);
   link_.signs_seconds = 0.001;
-  ASSERT_EQ(FitToLink(spec_, link_).exchange.algorithm, "sign-mean");
+  ASSERT_EQ(FitToLink(spec_, link_).algorithm, "sign-mean");
   std::vector<ExchangeSpec> chosen(6);
   chosen[0].schedule = "ring";
   chosen[1].average_every = 50;
@@ -100,12 +99,12 @@ TEST_F(TuningTest, SignsReplaceNothingThatTheJobHasSet) {
   chosen[5].partners = 2;
   for (const ExchangeSpec& exchange : chosen) {
     spec_.exchange = exchange;
-    EXPECT_EQ(FitToLink(spec_, link_).exchange.algorithm, "");
+    EXPECT_EQ(FitToLink(spec_, link_).algorithm, "");
   }
   spec_.exchange = ExchangeSpec();
   spec_.exchange.algorithm = "sign-mean";
   SetLink(25);
-  EXPECT_EQ(FitToLink(spec_, link_), ViewTuning{{.fragments = 2}});
+  EXPECT_EQ(FitToLink(spec_, link_), ExchangeTuning{.fragments = 2});
 }
 
 TEST_F(TuningTest, TheIdleLinkTunesTheJobBeforeAStepHasWaited) {
@@ -140,9 +139,9 @@ TEST_F(TuningTest, AShortJobTakesSignsIfGossipWouldEndWithAnExactMean) {
   total_steps_ = 20;
   SetLink(80);
   link_.signs_seconds = 0.001;
-  EXPECT_EQ(FitToLink(spec_, link_).exchange.algorithm, "sign-mean");
+  EXPECT_EQ(FitToLink(spec_, link_).algorithm, "sign-mean");
   spec_.exchange.final_average = false;
-  EXPECT_EQ(FitToLink(spec_, link_).exchange.algorithm, "");
+  EXPECT_EQ(FitToLink(spec_, link_).algorithm, "");
 }
 
 TEST_F(TuningTest, OneLowReadingOfTheIdleLinkCountsOnlyBeyondTheProbesError) {
@@ -196,37 +195,26 @@ TEST_F(TuningTest, BusyCoresAreNoSlowLink) {
   EXPECT_THAT(Notes("LinkBound"), IsEmpty());
 }
 
-TEST_F(TuningTest, LatencyKeepsTheJobOutOfLockStep) {
+TEST_F(TuningTest, NoLinkIsTunedWhileAWorkerJoins) {
   spec_.exchange.tune = "auto";
-  SetLink(2000, 0.05);
   Start();
-  Train(80);
-  EXPECT_THAT(tuning().shares, ElementsAre(64, 64, 64, 64));
-  EXPECT_EQ(views_, 1);
-  SetLink(10000);
-  Train(4);
-  EXPECT_EQ(tuning(), ExchangeTuning());
-}
-
-TEST_F(TuningTest, AStragglerKeepsTheLinkSettings) {
-  spec_.exchange.tune = "auto";
+  Train(5);
+  Register({"joiner", 99});
   SetLink(200);
-  StartWithStraggler();
-  EXPECT_TRUE(tuning().no_wait());
-  EXPECT_EQ(tuning().encoding, "int8");
+  Train(5);
+  EXPECT_EQ(views_, 0);
 }
 
 TEST_F(TuningTest, FixedFieldsAreLeftAlone) {
   SetLink(200);
   spec_.exchange.fixed = {"fragments", "overlap"};
   spec_.exchange.encoding = "fp16";
-  EXPECT_EQ(FitToLink(spec_, link_), (ViewTuning{{.period = 3}}));
+  EXPECT_EQ(FitToLink(spec_, link_), (ExchangeTuning{.period = 3}));
   spec_.exchange = ExchangeSpec();
-  spec_.exchange.adaptive_deadline = false;
   SetLink(2000, 0.05);
   EXPECT_EQ(
       FitToLink(spec_, link_),
-      (ViewTuning{{.overlap = "step", .encoding = "bf16", .period = 4, .ring_paused = true}}));
+      (ExchangeTuning{.overlap = "step", .encoding = "bf16", .period = 4, .ring_paused = true}));
 }
 
 TEST_F(TuningTest, OnlyALongRunGivesUpItsPartnersOnAGoodLink) {
@@ -235,9 +223,9 @@ TEST_F(TuningTest, OnlyALongRunGivesUpItsPartnersOnAGoodLink) {
   spec_.exchange.fixed = {"encoding"};
   SetLink(4000);
   link_.workers = 16;
-  EXPECT_EQ(FitToLink(spec_, link_), (ViewTuning{{.partners = 1}}));
+  EXPECT_EQ(FitToLink(spec_, link_), (ExchangeTuning{.partners = 1}));
   link_.total_steps = 1000;
-  EXPECT_EQ(FitToLink(spec_, link_), ViewTuning());
+  EXPECT_EQ(FitToLink(spec_, link_), ExchangeTuning());
   EXPECT_TRUE(WaitingPays(spec_, link_));
 }
 
@@ -251,7 +239,7 @@ TEST_F(TuningTest, ALinkThatReadsLowCostsNoPartner) {
     link_.parameters = 133000;
     link_.workers = 16;
     link_.total_steps = 370;
-    return PlanOf(Tuned(spec_, FitToLink(spec_, link_).exchange).exchange, 16).partners;
+    return PlanOf(Tuned(spec_, FitToLink(spec_, link_)).exchange, 16).partners;
   };
   // What 16 workers on two cores read of 100 Mbit/s.
   for (const double megabits : {36, 41, 67, 100}) EXPECT_EQ(partners(megabits), 3) << megabits;
@@ -261,10 +249,10 @@ TEST_F(TuningTest, ALinkThatReadsLowCostsNoPartner) {
 TEST_F(TuningTest, FragmentsThatLoseMoreThanTheySaveAreNotTaken) {
   spec_.exchange.max_loss_gap = 1;
   SetLink(200);  // int8 alone leaves a wait of 8 %
-  EXPECT_EQ(FitToLink(spec_, link_).exchange.fragments, 2);
+  EXPECT_EQ(FitToLink(spec_, link_).fragments, 2);
   link_.workers = 16;
   link_.total_steps = 300;
-  EXPECT_EQ(FitToLink(spec_, link_), (ViewTuning{{.overlap = "step", .encoding = "int8"}}));
+  EXPECT_EQ(FitToLink(spec_, link_), (ExchangeTuning{.overlap = "step", .encoding = "int8"}));
 }
 
 TEST_F(TuningTest, PartnersGrowWithTheWorkersOnlyWhereTheTunerMayTakeThemBack) {
@@ -272,13 +260,12 @@ TEST_F(TuningTest, PartnersGrowWithTheWorkersOnlyWhereTheTunerMayTakeThemBack) {
   spec_.exchange.tune = "auto";
   for (const auto& [workers, partners] : {std::pair{8, 1}, {9, 3}, {32, 3}, {33, 4}, {10000, 4}})
     EXPECT_EQ(PlanOf(spec_.exchange, workers).partners, partners);
-  EXPECT_EQ(PlanOf(Tuned(spec_, {.shares = {64, 1}}).exchange, 64).partners, 1);
   spec_.train.deterministic = true;
   EXPECT_EQ(PlanOf(Tuned(spec_, {}).exchange, 64).partners, 1);
   spec_.train.deterministic = false;
   spec_.exchange.partners = 2;
   SetLink(20);
-  EXPECT_EQ(PlanOf(Tuned(spec_, FitToLink(spec_, link_).exchange).exchange, 4).partners, 2);
+  EXPECT_EQ(PlanOf(Tuned(spec_, FitToLink(spec_, link_)).exchange, 4).partners, 2);
 }
 
 TEST_F(TuningTest, ALargeJobKeepsToTwoPartnersAndFewBytesOnEveryLink) {
@@ -289,9 +276,8 @@ TEST_F(TuningTest, ALargeJobKeepsToTwoPartnersAndFewBytesOnEveryLink) {
         SetLink(megabits, round_trip);
         link_.workers = workers;
         link_.defaults = DefaultTuning(spec_, workers);
-        const ViewTuning fit = FitToLink(spec_, link_);
-        const ExchangeSpec tuned =
-            WithSettings(spec_.exchange, link_, fit.exchange, fit.hides_latency);
+        const ExchangeTuning fit = FitToLink(spec_, link_);
+        const ExchangeSpec tuned = WithSettings(spec_.exchange, link_, fit);
         const double bytes =
             TransferSeconds(tuned, link_) * link_.bytes_per_second / link_.parameters;
         EXPECT_LE(PlanOf(tuned, workers).partners, 2);
@@ -311,25 +297,11 @@ TEST_F(TuningTest, OnlyALongLinkHidesTheWeightsForAStep) {
     link_.defaults = DefaultTuning(spec_, 16);
     return FitToLink(spec_, link_);
   };
-  EXPECT_EQ(fit(0.0001), ViewTuning());
-  const ViewTuning on_long_link = fit(0.01);
-  EXPECT_EQ(on_long_link.exchange.overlap, "step");
-  EXPECT_EQ(on_long_link.exchange.payload, "weights");
+  EXPECT_EQ(fit(0.0001), ExchangeTuning());
+  const ExchangeTuning on_long_link = fit(0.01);
+  EXPECT_EQ(on_long_link.overlap, "step");
+  EXPECT_EQ(on_long_link.payload, "weights");
   EXPECT_THAT(TunedMessage(spec_, link_, on_long_link), HasSubstr("mixed a step late, because"));
-}
-
-TEST_F(TuningTest, BesideAStragglerTheOtherFreshPartnersGetFullShares) {
-  spec_.exchange.tune = "auto";
-  spec_.workers.min = spec_.workers.max = 9;
-  has_own_cores_ = true;
-  for (int i = 0; i < 5; ++i) AddWorker();
-  Start();
-  Train(3);
-  workers_[2].step_seconds *= 2;
-  Train(60);
-  ASSERT_EQ(std::ranges::count(tuning().shares, ExchangeTuning::kFullShare), 8);
-  EXPECT_NEAR(static_cast<double>(std::ranges::min(tuning().shares)), 32, 3);
-  EXPECT_EQ(views_, 1);
 }
 
 TEST_F(TuningTest, AnEndedJobShowsTheDefaultsThatItRanWith) {
@@ -351,27 +323,19 @@ TEST_F(TuningTest, TheJobsOwnQueueIsNoRoundTrip) {
   Train(5);
   workers_[0].uplink = 100;  // its answers still queue at the next rank
   SetLink(200, 0.06);
-  EXPECT_TRUE(FitToLink(spec_, link_).hides_latency);
   Train(10);
-  EXPECT_FALSE(tuning().no_wait());
+  EXPECT_LT(job().members[0].pace.link_round_trip_seconds, 0.001);
   SetLink(200, 0.2);
   Train(10);
-  EXPECT_TRUE(tuning().no_wait());
-}
-
-TEST_F(TuningTest, NoWaitPaysForWhatTheLinkCannotCarry) {
-  SetLink(20);
-  const ViewTuning no_wait = {{.overlap = "step", .encoding = "int8"}, true};
-  EXPECT_GT(ForecastOf(spec_.exchange, link_, no_wait).steps,
-            ForecastOf(spec_.exchange, link_, {{.fragments = 8}}).steps);
+  EXPECT_EQ(job().members[0].pace.link_round_trip_seconds, 0.2);
 }
 
 TEST_F(TuningTest, TheRingKeepsToATenthOfTheLink) {
   SetLink(200);
   link_.ring_bytes_per_step = 45000;
-  EXPECT_FALSE(FitToLink(spec_, link_).exchange.ring_paused);
+  EXPECT_FALSE(FitToLink(spec_, link_).ring_paused);
   link_.ring_bytes_per_step = 55000;
-  EXPECT_TRUE(FitToLink(spec_, link_).exchange.ring_paused);
+  EXPECT_TRUE(FitToLink(spec_, link_).ring_paused);
 }
 
 TEST_F(TuningTest, ALinkBoundJobIsAdvisedOnce) {
@@ -396,10 +360,12 @@ TEST(TuningPrice, TheLossGapIsThatOfTheQualityBenchmark) {
 }
 
 TEST_F(TuningTest, ASecondLossReopensNoEarlierEpochThanTheFirst) {
-  spec_.train.epochs = 100;
-  StartWithStraggler();
-  Train(100);
-  ASSERT_TRUE(tuning().no_wait());
+  spec_.train.epochs = 2000;
+  spec_.exchange.tune = "auto";
+  SetLink(2000, 0.05);
+  Start();
+  Train(15);
+  ASSERT_TRUE(tuning().ring_paused);
   Feed(input::WorkerLeaving{From(workers_[1]), "preempted"});
   const std::optional<uint64_t> first = sent_.back().reopen_epoch;
   ASSERT_GE(first, 3u);
@@ -423,8 +389,8 @@ TEST_F(TuningTest, NoLinkMakesAScriptGiveUpItsResult) {
   ApplyScriptDefaults(&spec_);
   int withheld_count = 0, rounded_count = 0;
   const auto check = [&] {
-    const ViewTuning fit = FitToLink(spec_, link_);
-    const ExchangeSpec tuned = WithSettings(spec_.exchange, link_, fit.exchange, fit.hides_latency);
+    const ExchangeTuning fit = FitToLink(spec_, link_);
+    const ExchangeSpec tuned = WithSettings(spec_.exchange, link_, fit);
     const double own_gap = LossGap(ForecastOf(spec_.exchange, link_, {}).steps);
     EXPECT_LE(LossGap(ForecastOf(spec_.exchange, link_, fit).steps), std::max(0.05, own_gap));
     if (PlanOf(tuned).fresh_workers == 0) {
@@ -481,9 +447,9 @@ TEST_F(TuningTest, AJobThatAsksForMomentumKeepsFreshPartners) {
   spec_.exchange.tune = "auto";
   spec_.exchange.max_loss_gap = 1;
   SetLink(20, 0.05);
-  const ViewTuning fit = FitToLink(spec_, link_);
-  EXPECT_EQ(fit.exchange.encoding, "int8");
-  EXPECT_EQ(PlanOf(WithSettings(spec_.exchange, link_, fit.exchange), 4).fresh_workers, 4);
+  const ExchangeTuning fit = FitToLink(spec_, link_);
+  EXPECT_EQ(fit.encoding, "int8");
+  EXPECT_EQ(PlanOf(WithSettings(spec_.exchange, link_, fit), 4).fresh_workers, 4);
 }
 
 TEST_F(TuningTest, AJobThatItsBoundKeepsLinkBoundHearsOfTheFieldOnce) {

@@ -47,17 +47,23 @@ TEST(EventCodecTest, ATuningIsKept) {
   event::JobRegrouped tuned;
   tuned.change = ViewChange::kTuned;
   tuned.members.resize(2);
-  tuned.tuning = {{{64, 13}, "step", "int8", 2, 3, true}, true};
+  tuned.tuning = {{64, 13}, "step", "int8", 2, 3, true};
   EXPECT_EQ(std::get<event::JobRegrouped>(*DecodeEvent(*EncodeEvent(tuned))), tuned);
   tuned.members.resize(3);
   EXPECT_EQ(DecodeEvent(*EncodeEvent(tuned)).status().code(), absl::StatusCode::kDataLoss);
+}
+
+TEST(EventCodecTest, TheRestOfAWorkerThatIsSetAsideIsKept) {
+  event::JobRegrouped left;
+  left.gone = {{"w2", {}, absl::Seconds(40)}};
+  EXPECT_EQ(std::get<event::JobRegrouped>(*DecodeEvent(*EncodeEvent(left))), left);
 }
 
 TEST(EventCodecTest, AViewIsKeptAsAChange) {
   event::JobRegrouped joined;
   joined.kept = 2;
   joined.members.resize(1);
-  joined.tuning.exchange.shares = {64, 13, 20};
+  joined.tuning.shares = {64, 13, 20};
   EXPECT_EQ(std::get<event::JobRegrouped>(*DecodeEvent(*EncodeEvent(joined))), joined);
   joined.kept = 3;
   EXPECT_EQ(DecodeEvent(*EncodeEvent(joined)).status().code(), absl::StatusCode::kDataLoss);
@@ -139,6 +145,18 @@ TEST(EventCodecTest, TheCurveOfAJobThatIsOverIsKept) {
   ASSERT_TRUE(read.ok()) << read.status();
   EXPECT_EQ(std::get<event::JobEnded>(*read).progress.curve, ended.progress.curve);
   EXPECT_EQ(std::get<event::JobEnded>(*read).progress.test_loss, 0.375);
+}
+
+TEST(EventCodecTest, TheUseOfSpeedIsKept) {
+  const SpeedUse use = {10, 160, 0.4, {{"a", 9, 32, 128, 1, 0.25}}, {{"data", "b", 0.6, "why"}}};
+  event::JobEnded ended;
+  ended.job_id = "j-1";
+  ended.state = JobState::kSucceeded;
+  ended.result.emplace().speed_use = ended.progress.total_speed_use = use;
+  const absl::StatusOr<Event> read = DecodeEvent(*EncodeEvent(ended));
+  ASSERT_TRUE(read.ok()) << read.status();
+  EXPECT_EQ(std::get<event::JobEnded>(*read).progress, ended.progress);
+  EXPECT_EQ(std::get<event::JobEnded>(*read).result.value().speed_use, use);
 }
 
 TEST(EventCodecTest, DamagedBytesAreDataLossOrAnEventButNeverACrash) {
