@@ -62,6 +62,15 @@ def test_unequal_parts_give_the_steps_of_equal_ones(loss, parts):
     torch.testing.assert_close(run(parts), run(None))
 
 
+@pytest.mark.parametrize("loss", ["mean by hand", "sum over a constant"])
+def test_batches_of_unequal_size_count_by_their_samples(loss):
+    with Worker(sync="gradients") as worker:
+        weights = train(worker, LOSSES[loss], None, batch_size=5, global_batch=9)
+    inputs, targets = DATA[9:18]
+    gradient = 2 * ((inputs @ weights[:1].T - targets) * inputs).mean(0) * (9 / 8 if "sum" in loss else 1)
+    torch.testing.assert_close(weights[1], weights[0] - 0.01 * gradient)
+
+
 @pytest.mark.parametrize("loss", ["mean", "sum"])
 def test_a_smaller_batch_counts_by_its_samples(loss):
     weights = together(lambda worker: train(worker, LOSSES[loss], [8, 2], batch_size=8), "gradients")[0]

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import itertools
 import math
+import operator
 from typing import Any, NamedTuple
 
 import torch
@@ -20,67 +21,87 @@ _SUM = 2  # torch's number for reduction="sum"
 _LINEAR = ("Add", "Sub", "Rsub", "Neg", "Sum", "Clone", "ToCopy")
 _SCALING = ("Mul", "Div")  # These are linear if only one of their inputs has a gradient.
 _MAX_NODES = 64
-_MAX_COMPARISONS = 32  # Each may wait for a GPU.
+_MAX_COMPARISONS = 64  # Each may wait for a GPU.
 _DOUBT = 0.01  # The squared error by which evidence must outweigh the first guess.
+
+
+class Sizes(NamedTuple):
+    """The samples of a batch, and the batches and samples that this process has in its step."""
+
+    batch: float
+    batches: int
+    step: float
 
 
 class Scaling(NamedTuple):
     """Attributes:
     is_summed: the loss of a batch grows with its samples.
     divides: it is divided by the number of batches in the step.
+    normalizes: it is divided by the samples or tokens of the step.
     """
 
     is_summed: bool
     divides: bool
+    normalizes: bool = False
 
-    def weight(self, samples: float, batches: float) -> float:
-        """Returns what a batch of so many samples counts for in a step, up to a constant factor."""
-        return (samples if self.is_summed else 1) / (batches if self.divides else 1)
+    def weight(self, sizes: Sizes) -> float:
+        """Returns what a batch counts for in a step, up to a constant factor."""
+        divisor = sizes.step if self.normalizes else sizes.batches if self.divides else 1
+        return (sizes.batch if self.is_summed else 1) / divisor
+
+
+_SCALINGS = (*itertools.starmap(Scaling, itertools.product((False, True), repeat=2)), Scaling(True, False, True))
 
 
 class _Look(NamedTuple):
-    samples: int
-    batches: int
+    sizes: Sizes
     total: Tensor  # of the terms' weights
     peak: Tensor | None  # the largest weight of a term that a sum has added up; None without a sum
 
 
 class LossScaling:
-    """Compares the first loss of each step with that of the step before."""
+    """Compares the first loss of a batch with that of the batch before.
+
+    Attributes:
+    errors: of each possible scaling, over the comparisons so far. A joining worker takes the others'.
+    """
 
     def __init__(self) -> None:
-        self._errors = {Scaling(*flags): 0.0 for flags in itertools.product((False, True), repeat=2)}
+        self.errors = [0.0] * len(_SCALINGS)
         self._last: _Look | None = None
-        self._comparisons = 0
+        self._compared: set[tuple[Sizes, Sizes]] = set()
         self._is_plain_sum: bool | None = None
 
-    def note(self, loss: Tensor, samples: int, batches: int, divisor: int = 1) -> None:
-        """Call before the backward pass. It waits for the device only when a size has changed."""
-        if self._comparisons >= _MAX_COMPARISONS:
+    def note(self, loss: Tensor, sizes: Sizes, divisor: int) -> None:
+        """Call before the backward pass. It waits for the device only at a change of sizes that is new."""
+        if len(self._compared) >= _MAX_COMPARISONS:
             return
-        before, self._last = self._last, (look := _Look(samples, batches, *_weights_in(loss, samples, divisor)))
-        if before is None or (before.samples, before.batches) == (samples, batches):
+        before, self._last = self._last, (look := _Look(sizes, *_weights_in(loss, int(sizes.batch), divisor)))
+        if before is None or before.sizes == sizes or (before.sizes, sizes) in self._compared:
             return
-        self._comparisons += 1
+        self._compared.add((before.sizes, sizes))
         growth = float(look.total / before.total)
-        for scaling in self._errors if 0 < growth < math.inf else ():
-            expected = scaling.weight(samples, batches) / scaling.weight(before.samples, before.batches)
-            self._errors[scaling] += math.log(growth / expected) ** 2
+        for index, scaling in enumerate(_SCALINGS) if 0 < growth < math.inf else ():
+            self.errors[index] += math.log(growth * scaling.weight(before.sizes) / scaling.weight(sizes)) ** 2
 
     def best(self, divides: bool) -> Scaling:
         """Returns what fits the losses so far. `divides` is the guess until the number of batches has changed."""
         look = self._last
         if look is None or look.peak is None:
-            candidates = [scaling for scaling in self._errors if not scaling.is_summed]
-            return min(candidates, key=lambda each: self._errors[each] + _DOUBT * (each.divides != divides))
-        if self._is_plain_sum is None:  # A worker that has joined may know only one size.
-            unit = 1 / look.batches if divides else 1
-            has_all_terms = float(look.total) > unit * (look.samples - 0.5)
+            return self._nearest(Scaling(False, divides), [each for each in _SCALINGS if not each.is_summed])
+        if self._is_plain_sum is None:  # This is the guess until the size of a batch has changed.
+            unit = 1 / look.sizes.batches if divides else 1
+            has_all_terms = float(look.total) > unit * (look.sizes.batch - 0.5)
             self._is_plain_sum = has_all_terms and math.isclose(float(look.peak), unit, rel_tol=0.01)
-        guess = Scaling(self._is_plain_sum, divides)
         # A term that only some steps have changes a sum too, and must not pass for a number that the script lacks.
-        candidates = [scaling for scaling in self._errors if divides or not scaling.divides]
-        return min(candidates, key=lambda each: self._errors[each] + _DOUBT * sum(map(bool.__ne__, each, guess)))
+        candidates = [each for each in _SCALINGS if divides or not each.divides]
+        if self._is_plain_sum:
+            candidates = [each for each in candidates if not each.normalizes]
+        return self._nearest(Scaling(self._is_plain_sum, divides), candidates)
+
+    def _nearest(self, guess: Scaling, candidates: list[Scaling]) -> Scaling:
+        errors = dict(zip(_SCALINGS, self.errors))
+        return min(candidates, key=lambda each: errors[each] + _DOUBT * sum(map(operator.ne, each, guess)))
 
 
 @torch.no_grad()

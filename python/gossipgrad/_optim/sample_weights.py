@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import functools
 import math
+import statistics
 import threading
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
@@ -18,7 +19,7 @@ from torch import Tensor
 
 from .._base.dtensor import shard
 from .hooks import eager, register_first_post_hook
-from .loss_scaling import LossScaling, Scaling
+from .loss_scaling import LossScaling, Scaling, Sizes
 
 _thread = threading.local()  # Its `weights` are those of the step that it trains, if any.
 
@@ -48,6 +49,7 @@ class SampleWeights:
     share: this worker's samples of the present step, over the workers' mean.
     divides, is_summed: as in Scaling, if the script or its adapter has said so. Otherwise the losses tell.
     divisor: what a framework has divided the script's loss by, whatever the batches are.
+    scaling: what the losses tell.
     may_divide: the script has asked for the number of batches in a step.
     precedes_mean: the workers average their gradients, so the share goes into the backward pass.
     """
@@ -57,7 +59,7 @@ class SampleWeights:
         self.divides: bool | None = None
         self.is_summed: bool | None = None
         self.may_divide = self.precedes_mean = self._has_scaled = self._has_looked = False
-        self._scaling = LossScaling()
+        self.scaling = LossScaling()
         self._sizes: Sequence[int] = ()
         self._planned: tuple[float, int] | None = None
         self._index = -1
@@ -75,11 +77,11 @@ class SampleWeights:
             share: As the attribute.
         """
         self._sizes, self._planned, self.share = sizes, planned, share
-        self._index, self._has_scaled, self._has_looked = -1, False, False
+        self._index, self._has_scaled = -1, False
 
     def begin_batch(self, is_last: bool) -> None:
         self._index = len(self._sizes) - 1 if is_last else min(self._index + 1, len(self._sizes) - 1)
-        _thread.weights = self
+        _thread.weights, self._has_looked = self, False
 
     def rewind(self) -> None:
         """The present step's batches come again."""
@@ -92,18 +94,27 @@ class SampleWeights:
     @property
     def batch_factor(self) -> float:
         """What the present batch's backward pass is multiplied by, without the share."""
-        if self._planned is None or self._index < 0:
-            return 1.0
-        found = self._scaling.best(self.may_divide if self.divides is None else self.divides)
-        scaling = Scaling(*(own if own is not None else each for own, each in zip(self._stated, found)))
-        (samples, batch_size), size = self._planned, self._sizes[self._index]
-        batches = math.ceil(samples / batch_size)
-        planned = batches * scaling.weight(samples / batches, batches)
-        return planned * size / sum(self._sizes) / scaling.weight(size, len(self._sizes))
+        return 1.0 if self._index < 0 else self._factor_of(self._sizes[self._index])
 
     @property
-    def _stated(self) -> tuple[bool | None, bool | None]:
-        return self.is_summed, self.divides
+    def given_factor(self) -> float:
+        """The same for the step's gradient if the script has set it without a backward pass, and else 1."""
+        return 1.0 if self._has_scaled or self._index < 0 else self._factor_of(statistics.fmean(self._sizes))
+
+    def _factor_of(self, batch: float) -> float:
+        if self._planned is None:
+            return 1.0
+        found = self.scaling.best(self.may_divide if self.divides is None else self.divides)
+        if self.is_summed is not None:
+            found = Scaling(self.is_summed, found.divides)
+        if self.divides is not None:
+            found = Scaling(found.is_summed, self.divides)
+        samples, batch_size = self._planned
+        batches, own = math.ceil(samples / batch_size), self._sizes_with(batch)
+        return batches * found.weight(Sizes(samples / batches, batches, samples)) * batch / own.step / found.weight(own)
+
+    def _sizes_with(self, batch: float) -> Sizes:
+        return Sizes(batch, len(self._sizes), sum(self._sizes))
 
     def gradients_for(self, losses: Any) -> list[Tensor] | None:
         """Returns what a backward pass from these begins with; None for ones."""
@@ -112,17 +123,19 @@ class SampleWeights:
         )
         if self._index < 0 or not (is_plain and losses):
             return None
-        if not self._has_looked and None in self._stated and type(losses[0]) is Tensor:
-            self._scaling.note(losses[0], self._sizes[self._index], len(self._sizes), self.divisor)
+        # A batch in the middle of a step has the size of the first or the last.
+        is_telling = not self._has_looked and self._index in (0, len(self._sizes) - 1)
+        if is_telling and None in (self.is_summed, self.divides) and type(losses[0]) is Tensor:
+            self.scaling.note(losses[0], self._sizes_with(self._sizes[self._index]), self.divisor)
         self._has_looked = self._has_scaled = True
         factor = self.batch_factor * (self.share if self.precedes_mean else 1)
         return None if math.isclose(factor, 1) else [torch.full_like(loss, factor) for loss in losses]
 
     def weigh_given(self, weights: Iterable[Tensor]) -> None:
-        """Before a mean, applies the share to gradients that the script has set itself."""
+        """Before a mean, scales the gradients that the script has set itself."""
         if not self._has_scaled:
+            _multiply_gradients(weights, self.given_factor * self.share)
             self._has_scaled = True
-            _multiply_gradients(weights, self.share)
 
 
 class SharedUpdate:
@@ -146,7 +159,7 @@ class SharedUpdate:
 
     def _before_step(self, optimizer: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
         self._restore()  # The last step may have raised.
-        if self._weights.share == 1:
+        if self._weights.share == 1 and self._weights.given_factor == 1:
             return None
         closure: Callable[[], Any] | None = next(iter(args[1:]), kwargs.get("closure"))
         if not callable(closure):
@@ -165,6 +178,7 @@ class SharedUpdate:
 
     def _weigh(self, optimizer: Any) -> None:
         for group in optimizer.param_groups:
+            _multiply_gradients(group["params"], self._weights.given_factor)
             if self.has_mixed_moments or group.get("lr") is None:
                 _multiply_gradients(group["params"], self._weights.share)
             else:

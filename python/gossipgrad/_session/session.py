@@ -146,6 +146,7 @@ class Session:
         self._check_gpus(model, [gpu for gpu in gpus if gpu])
         self.clock.open(plan, steps, per_epoch)
         self.state = state = State(model, script, self.clock, worker.hello, worker.warn, worker.is_absent)
+        state.loss_scaling = self.weights.scaling
         worker.calls, worker.before_request = Calls(state, worker.rank), model.reshard
         seed, start = seeds[0], starts[0]
         state.order_seed = seed if script.order_seed is None else script.order_seed

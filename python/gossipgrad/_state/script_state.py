@@ -15,6 +15,7 @@ from .._base.dtensor import gathered, is_sharded
 from .._base.errors import Warn
 from .._base.fingerprint import fingerprint
 from .._optim.later import LaterOptimizers
+from .._optim.loss_scaling import LossScaling
 from .._optim.momentum import Momentum
 from .._optim.schedulers import Paces, Schedulers, learning_rates
 from .._protocol.messages import Hello, Plan, Request
@@ -61,6 +62,7 @@ class State:
     # Set by watch().
     checks: Checks
     tracked: Tracked
+    loss_scaling: LossScaling  # Set by the session.
 
     def __init__(self, model: Model, script: Script, clock: Clock, hello: Hello, warn: Warn, is_absent: bool) -> None:
         """`is_absent`: the script was started alone, so nothing is stored."""
@@ -230,7 +232,8 @@ class State:
         schedules = {name: getattr(self.schedulers, name) for name in ("planned", "taken", "periods")}
         replica = {"readers": self.readers, "companions": list(self.replica.copies.iterate_keys)}
         rest = {"own_streams": self.own_streams, "rates": self._first_rates.state(), "ends_epoch": self._ends_epoch()}
-        return self.extras.content({**loop, **pace, **schedules, **replica, **rest})
+        losses = {"loss_scaling": self.loss_scaling.errors}
+        return self.extras.content({**loop, **pace, **schedules, **replica, **rest, **losses})
 
     def _ends_epoch(self) -> bool:
         clock = self._clock
@@ -272,6 +275,8 @@ class State:
         self.inherited = clock.local_step > 0
         self.order_seed = loop.get("seed", int(self._hello["seed"]))
         self.readers = loop.get("readers", self.readers)
+        if self._hello.get("joins"):  # A resumed script may have another loss.
+            self.loss_scaling.errors = loop.get("loss_scaling", self.loss_scaling.errors)
         self.own_streams |= loop.get("own_streams", False)
         ratio, periods = own_per_epoch / (clock.per_epoch or 1) or 1.0, loop.get("periods", ())
         self.schedulers.resume(loop["planned"], loop["taken"], ratio, periods, self._script.asked_length)
