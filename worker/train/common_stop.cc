@@ -47,6 +47,11 @@ void CommonStop::Propose(std::vector<Rank> staying, bool changes_shares) {
   LeaveIfDue();
 }
 
+bool CommonStop::is_proposed() const {
+  MutexLock lock(&monitor_.mu);
+  return is_proposed_;
+}
+
 // Returns 0 if the members cannot agree.
 uint64_t CommonStop::Agree(std::vector<Rank> staying, uint64_t own, const std::stop_token& stop) {
   const auto members = SubGroup::Create(group_, std::move(staying), {});

@@ -3,7 +3,7 @@
 // Makes the members that stay in a job leave its view after one and the same step, so that the next
 // view skips and repeats none. The order to leave finds them up to a few steps apart. They tell each
 // other where they are, and those that are behind take the steps that any other has begun.
-// Thread-safety: Propose may be called from any thread; the rest is for the job thread.
+// Thread-safety: Propose and is_proposed may be called from any thread; the rest is for the job thread.
 #ifndef GOSSIPGRAD_WORKER_TRAIN_COMMON_STOP_H_
 #define GOSSIPGRAD_WORKER_TRAIN_COMMON_STOP_H_
 
@@ -33,6 +33,7 @@ class CommonStop {
   // `changes_shares`, a hold that is about to end is waited for. Returns at once. A second call
   // gives the agreement up, and leaves.
   void Propose(std::vector<Rank> staying, bool changes_shares);
+  bool is_proposed() const;
 
   // Blocks while the members agree, for kTimeout of silence at most.
   void BeginStep(uint64_t step);
@@ -48,7 +49,7 @@ class CommonStop {
   PeerGroup& group_;
   const std::function<void()> leave_;
 
-  Monitor monitor_;  // Guards the rest.
+  mutable Monitor monitor_;  // Guards the rest.
   // Each of these is the number of the step after the last one that it covers.
   uint64_t begun_ = 0;
   uint64_t ended_ = 0;

@@ -156,6 +156,7 @@ absl::Status Trainer::Build() {
   exchange.on_incident = [this](PartnerIncident incident) {
     // Partners leave the view as this worker does.
     if (const Exit asked = Requested(); !asked.ok() || asked->has_value()) return;
+    if (common_stop_.has_value() && common_stop_->is_proposed()) return;
     incident.step = numbers_.PositionOf(incident.step);
     view_.reporter->OnIncident(incident);
   };
