@@ -57,10 +57,11 @@ class _Look(NamedTuple):
     sizes: Sizes
     total: Tensor  # of the terms' weights
     peak: Tensor | None  # the largest weight of a term that a sum has added up; None without a sum
+    operations: int  # that were followed. It differs where a step has further terms, as for another task.
 
 
 class LossScaling:
-    """Compares the first loss of a batch with that of the batch before.
+    """Compares the first loss of a batch with the latest one that had the same terms.
 
     Attributes:
     errors: of each possible scaling, over the comparisons so far. A joining worker takes the others'.
@@ -69,6 +70,7 @@ class LossScaling:
     def __init__(self) -> None:
         self.errors = [0.0] * len(_SCALINGS)
         self._last: _Look | None = None
+        self._last_by_operations: dict[int, _Look] = {}
         self._compared: set[tuple[Sizes, Sizes]] = set()
         self._is_plain_sum: bool | None = None
 
@@ -76,7 +78,9 @@ class LossScaling:
         """Call before the backward pass. It waits for the device only at a change of sizes that is new."""
         if len(self._compared) >= _MAX_COMPARISONS:
             return
-        before, self._last = self._last, (look := _Look(sizes, *_weights_in(loss, int(sizes.batch), divisor)))
+        self._last = look = _Look(sizes, *_weights_in(loss, int(sizes.batch), divisor))
+        before = self._last_by_operations.get(look.operations)
+        self._last_by_operations[look.operations] = look
         if before is None or before.sizes == sizes or (before.sizes, sizes) in self._compared:
             return
         self._compared.add((before.sizes, sizes))
@@ -105,7 +109,7 @@ class LossScaling:
 
 
 @torch.no_grad()
-def _weights_in(loss: Tensor, samples: int, divisor: int) -> tuple[Tensor, Tensor | None]:
+def _weights_in(loss: Tensor, samples: int, divisor: int) -> tuple[Tensor, Tensor | None, int]:
     """Passes a gradient of 1 back through the loss's linear operations. That runs no hook, and frees nothing."""
     one = torch.full_like(loss, divisor, dtype=torch.float32)
     for scaler in made.alive(torch.amp.GradScaler):  # Its factor changes by itself.
@@ -126,7 +130,7 @@ def _weights_in(loss: Tensor, samples: int, divisor: int) -> tuple[Tensor, Tenso
         total = total + weights.abs().sum() * (samples if sums_itself else 1)
         if (is_summed or sums_itself) and weights.numel():
             peak = weights.abs().max() if peak is None else peak.maximum(weights.abs().max())
-    return total, peak
+    return total, peak, visited
 
 
 def _is_linear(node: Any) -> bool:
