@@ -89,10 +89,10 @@ def program_of(pid):
 
 
 class ScriptCluster(Daemons):
-    def __init__(self, workers, *coordinator_flags, flags=()):
+    def __init__(self, workers, *coordinator_flags, flags=(), lease_seconds=3):
         self.flags, self.client = ("--allow-scripts", *flags), ()
-        super().__init__(workers, "--lease-seconds", "3", "--heartbeat-seconds", "0.3", "--settle-seconds", "0.5",
-                         *coordinator_flags, worker_flags=[self.flags] * workers)
+        super().__init__(workers, "--lease-seconds", lease_seconds, "--heartbeat-seconds", "0.3",
+                         "--settle-seconds", "0.5", *coordinator_flags, worker_flags=[self.flags] * workers)
 
     def __exit__(self, *error):
         for process in self.processes:

@@ -3,7 +3,8 @@
 
     tests/python/run tests/python/test_oracle.py -k many_seeds -n 2
 
-ORACLE_SEEDS chooses the seeds of that test, as in `0-299` or `7,20-29`. ORACLE_SETTINGS changes its jobs, as in
+With `-k many_pools`, the machines differ in speed and batch size, and come and go.
+ORACLE_SEEDS chooses the seeds of both tests, as in `0-299` or `7,20-29`. ORACLE_SETTINGS changes the first, as in
 `exchange.encoding=fp32 exchange.partners=2`. With `-rP`, pytest also prints the figures of the programs that pass.
 """
 
@@ -12,6 +13,8 @@ import os
 
 import pytest
 from oracle.jobs import judge
+from oracle.pool_jobs import judge_pool
+from oracle.pools import ALGORITHMS, CHANGES, LOSSES, STYLES, draw_pool, for_allreduce
 from oracle.programs import HABITS, LEARNING_RATES, OPTIMIZERS, PARTS, Program, draw
 
 LONG = pytest.mark.long
@@ -21,13 +24,16 @@ ALL_SEEDS = range(300)
 # change of draw().
 CI_SEEDS = (0, 2, 3, 7, 13, 51, 237)
 ALLREDUCE_SEEDS = range(20)
+POOL_SEEDS = range(60)
+# Under allreduce, a join with accumulate=, and a drain with a batch size for each machine; gossip with such sizes.
+CI_POOL_SEEDS = (55, 13, 26)
 PROGRAMS_PER_JOB = 30
 SPOILED = Program(seed=0, workers=8, optimizer="sgd", learning_rate=1e-2, parts=("experts", "rows"))
 
 
-def chosen_seeds():
+def chosen_seeds(default):
     if "ORACLE_SEEDS" not in os.environ:
-        return ALL_SEEDS
+        return default
     spans = [span.split("-") for span in os.environ["ORACLE_SEEDS"].split(",")]
     return [seed for span in spans for seed in range(int(span[0]), int(span[-1]) + 1)]
 
@@ -42,12 +48,6 @@ def jobs_of(seeds):
     return [pytest.param(job, id=f"{job[0].workers}-workers-from-seed-{job[0].seed}") for job in jobs]
 
 
-def for_allreduce(program):
-    """Removes what DDP cannot train either: a NaN, and gradients that a closure sets without backward()."""
-    habits = tuple(habit for habit in program.habits if habit != "closure" or "torch.func" not in program.habits)
-    return dataclasses.replace(program, nan_step=None, habits=habits)
-
-
 def require_all_to_pass(programs, directory, settings):
     verdicts, job_faults = judge(programs, directory, settings)
     print(*(verdict for verdict in verdicts if verdict.has_passed), sep="\n")
@@ -60,10 +60,30 @@ def test_a_few_seeds_end_like_one_process(tmp_path):
 
 
 @LONG
-@pytest.mark.parametrize("programs", jobs_of(chosen_seeds()))
+@pytest.mark.parametrize("programs", jobs_of(chosen_seeds(ALL_SEEDS)))
 def test_many_seeds_end_like_one_process(tmp_path, programs):
     settings = dict(setting.split("=", 1) for setting in os.environ.get("ORACLE_SETTINGS", "").split())
     require_all_to_pass(programs, tmp_path, settings)
+
+
+def require_pool_to_pass(seed, directory):
+    """Returns whether the job has divided its steps by speed."""
+    verdict, has_shares = judge_pool(draw_pool(seed), directory)
+    print(verdict, f"shares: {has_shares}", sep="\n    ")
+    if not verdict.has_passed:
+        pytest.fail(str(verdict), pytrace=False)
+    return has_shares
+
+
+@pytest.mark.parametrize("seed", CI_POOL_SEEDS)
+def test_unequal_machines_get_shares_and_end_like_one_process(tmp_path, seed):
+    assert require_pool_to_pass(seed, tmp_path)
+
+
+@LONG
+@pytest.mark.parametrize("seed", chosen_seeds(POOL_SEEDS))
+def test_many_pools_end_like_one_process(tmp_path, seed):
+    require_pool_to_pass(seed, tmp_path)
 
 
 @LONG
@@ -111,3 +131,11 @@ def test_the_seeds_draw_every_part_and_habit_with_every_optimizer():
         for field in ("skipped_by_all", "skipped_by_one", "nan_step"):
             assert any(getattr(program, field) for program in own)
     assert {program.learning_rate for program in programs} >= set(LEARNING_RATES)
+
+
+def test_the_pools_draw_every_style_loss_and_change_with_every_algorithm():
+    pools = [draw_pool(seed) for seed in POOL_SEEDS]
+    for algorithm in ALGORITHMS:
+        own = [pool for pool in pools if pool.algorithm == algorithm]
+        for field, values in {"style": STYLES, "loss": LOSSES, "change": CHANGES}.items():
+            assert {getattr(pool, field) for pool in own} == set(values)

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 import torch
 
 from .programs import STEPS
-from .tasks import FORBIDDEN, Task
+from .tasks import FORBIDDEN
 from .training import Training
 
 # Of each part, as a share of the loss that the oracle has removed.
@@ -24,6 +24,8 @@ MAX_SPREAD = 0.1
 MIN_GAIN = 0.3
 # Of an unused tensor's norm. A sum over 16 equal replicas rounds.
 MAX_UNUSED_MOVEMENT = 16 * torch.finfo(torch.float32).eps
+# A tensor's distance from the oracle's, as a share of its movement, where the arithmetic is DDP's.
+MAX_ROUNDING_ERROR = 1e-3
 
 
 @dataclass(frozen=True)
@@ -49,11 +51,12 @@ def train_oracle(task):
     return training.weights()
 
 
-def compare(program, final, replicas):
-    """Returns the figures for a job's `final` weights, and for its `replicas` before the final average."""
-    task = Task(program)
+def compare(task, oracle, final, replicas, is_exact=False):
+    """Returns the figures for a job's `final` weights, and for its `replicas` before the final average.
+
+    If the job `is_exact`, only rounding may part its weights from those of the `oracle`.
+    """
     start = task.start.state_dict()
-    oracle = train_oracle(task)
     first_losses, oracle_losses, losses = map(task.evaluate, (start, oracle, final))
 
     def difference(weights, others, names):
@@ -82,4 +85,7 @@ def compare(program, final, replicas):
             cosine = float(moved @ expected / (moved.norm() * expected.norm()))
             figures.append(Figure("movement", name, ratio, *MOVEMENT_RATIOS))
             figures.append(Figure("cosine", name, cosine, lowest=MIN_COSINE))
+            if is_exact:
+                error = float((moved - expected).norm() / expected.norm())
+                figures.append(Figure("error", name, error, highest=MAX_ROUNDING_ERROR))
     return figures

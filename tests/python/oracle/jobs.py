@@ -11,8 +11,10 @@ from pathlib import Path
 import torch
 from script_cluster import Run, sets
 
-from .comparison import compare
+from .comparison import compare, train_oracle
+from .pools import Pool
 from .programs import Program
+from .tasks import Task
 from .training import BETWEEN_STEPS
 
 SCRIPT = Path(__file__).with_name("train.py")
@@ -36,7 +38,7 @@ class Verdict:
         faults: What went wrong apart from the figures.
     """
 
-    program: Program
+    program: Program | Pool
     figures: list = dataclasses.field(default_factory=list)
     faults: list = dataclasses.field(default_factory=list)
 
@@ -52,7 +54,7 @@ class Verdict:
         values = {}
         for figure in self.figures:
             values.setdefault(figure.kind, []).append(figure.value)
-        ranges = "; ".join(f"{kind} {min(each):.3f} to {max(each):.3f}" for kind, each in values.items())
+        ranges = "; ".join(f"{kind} {min(each):.3g} to {max(each):.3g}" for kind, each in values.items())
         heading = f"seed {self.program.seed} {'passes' if self.has_passed else 'FAILS'}: {self.program}"
         return "\n    ".join(map(str, filter(None, [heading, ranges, *self.faults, *self.missed])))
 
@@ -108,7 +110,16 @@ def _run_job(programs, directory, settings):
 
 def _judge_records(program, records):
     final = records[0]["final"]
-    verdict = Verdict(program, compare(program, final, [record["replica"] for record in records]))
+    task = Task(program)
+    figures = compare(task, train_oracle(task), final, [record["replica"] for record in records])
+    warnings = sorted({f"warning: {message}" for record in records for message in record["warnings"]})
+    return Verdict(program, figures, faults_of_records(program, records) + warnings)
+
+
+def faults_of_records(program, records):
+    """Returns what the workers' records show apart from the figures."""
+    faults = []
+    final = records[0]["final"]
     changes = [
         (step, rank, place)
         for rank, record in enumerate(records)
@@ -117,16 +128,15 @@ def _judge_records(program, records):
     if changes:
         step, rank, _ = min(changes)
         places = ", ".join(sorted({place for *_, place in changes}))
-        verdict.faults.append(
+        faults.append(
             f"the weights changed outside optimizer.step() {len(changes)} times, first in step {step} on rank {rank}: "
             f"{places}"
         )
     if steps := [step for record in records for step in record["hooked_copies"]]:
-        verdict.faults.append(f"a deepcopy of the model has hooks, first in step {min(steps)}")
+        faults.append(f"a deepcopy of the model has hooks, first in step {min(steps)}")
     if not all(record["final"][name].equal(final[name]) for record in records for name in final):
-        verdict.faults.append("the workers' final models differ, or are not finite")
-    verdict.faults += sorted({f"warning: {message}" for record in records for message in record["warnings"]})
-    return verdict
+        faults.append("the workers' final models differ, or are not finite")
+    return faults
 
 
 def _without_recovery(program, rank, changes):

@@ -64,12 +64,22 @@ class Training:
         return {name: weight.detach().to(torch.float32, copy=True) for name, weight in self.model.named_parameters()}
 
     def take_step(self, step):
+        if self._begin_step(step):
+            self.set_learning_rate(self._learning_rate(step))
+            self._update(step)
+
+    def set_learning_rate(self, rate):
+        for optimizer in self.optimizers:
+            optimizer.param_groups[0]["lr"] = rate
+
+    def _begin_step(self, step):
+        """Returns whether the step is trained."""
         habits = self._program.habits
         self.witness.check(step, BETWEEN_STEPS)
         if "deepcopy" in habits and step % STEPS_BETWEEN_COPIES == 0:
             self._copy_model(step)
         if step in self._program.skipped_by_all or (self._may_skip_alone and not any(self._counted_ranks(step))):
-            return
+            return False
         if "clamp" in habits:
             self.model["dense"].clamp()
             self.witness.accept()
@@ -77,10 +87,12 @@ class Training:
             with torch.no_grad():
                 self.model(self._inputs_of(step))
             self.witness.check(step, "in a forward pass without gradients")
-        for optimizer in self.optimizers:
-            optimizer.param_groups[0]["lr"] = self._learning_rate(step)
+        self.model.zero_grad()
+        return True
+
+    def _update(self, step):
         first, *others = self.optimizers
-        if "closure" in habits:
+        if "closure" in self._program.habits:
             first.step(lambda: self._compute_gradients(step))
         else:
             self._compute_gradients(step)
@@ -101,20 +113,27 @@ class Training:
     def _counted_ranks(self, step):
         return [rank != self._program.odd_rank or step not in self._program.skipped_by_one for rank in self._ranks]
 
-    def _inputs_of(self, step):
-        return {name: inputs[step] for name, inputs in self._inputs.items() if self.model[name].is_used_in(step)}
+    def _batch_of(self, values, step):
+        return values[step]
 
-    def _loss(self, outputs, step):
-        errors = sum(
-            (values - self._targets[name][step]).square().sum(1) * self._task.loss_factor(name)
+    def _inputs_of(self, step):
+        used = [name for name in self._inputs if self.model[name].is_used_in(step)]
+        return {name: self._batch_of(self._inputs[name], step) for name in used}
+
+    def _errors(self, outputs, step):
+        """Returns the loss of each sample."""
+        return sum(
+            (values - self._batch_of(self._targets[name], step)).square().sum(1) * self._task.loss_factor(name)
             for name, values in outputs.items()
         )
+
+    def _loss(self, outputs, step):
+        errors = self._errors(outputs, step)
         if step in self._program.skipped_by_one:
             errors = errors.view(len(self._ranks), -1) * torch.tensor(self._counted_ranks(step))[:, None]
         return errors.mean()
 
     def _compute_gradients(self, step):
-        self.model.zero_grad()
         with self._binarised(step):
             loss = self._functional_pass(step) if "torch.func" in self._program.habits else self._ordinary_pass(step)
             self.witness.check(step, "in the forward or backward pass")
@@ -137,7 +156,7 @@ class Training:
 
         gradients, loss = torch.func.grad_and_value(loss_of)({name: weight.detach() for name, weight in used.items()})
         for name, weight in used.items():
-            weight.grad = gradients[name]
+            weight.grad = gradients[name] if weight.grad is None else weight.grad + gradients[name]
         return loss
 
     @contextlib.contextmanager
