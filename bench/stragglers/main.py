@@ -128,7 +128,9 @@ def measure_pace(options: argparse.Namespace, directory: Path, case: Run) -> Run
     if not pace(*before):
         raise target.Broken("the job took no step before the fault")
     named = [
-        (event["worker"], logs.moment(event["time"]) - began) for event in events if event["reason"] in ("Straggler", "SetAside")
+        (event["worker"], logs.moment(event["time"]) - began)
+        for event in events
+        if event["reason"] in ("Straggler", "SetAside")
     ]
     victim = list(cluster.workers)[-1]
     wrong = sorted({worker for worker, _ in named} - {victim})

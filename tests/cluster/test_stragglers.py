@@ -73,7 +73,7 @@ class StragglerTest(ClusterTest):
 class InjectedStraggler(StragglerTest):
     def test_it_gets_smaller_batches_and_the_job_resumes_from_a_checkpoint_of_that_time(self):
         with workers_with("sample=sleep(2)", "sample=sleep(8)", "sample=sleep(2)") as cluster:
-            self.submit(cluster, f"checkpoint.folder={self.folder}")
+            self.submit(cluster, f"checkpoint.folder={self.folder}", "checkpoint.every_steps=60")
             self.wait_until_named(cluster, "w1", "Shares")
             wait_for(lambda: self.shares(cluster).get("w1", 1) < 0.5, "a smaller share for it", every=0.2)
 
