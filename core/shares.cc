@@ -78,7 +78,8 @@ Counts DivideGlobalBatch(const ShareRule& rule, const Counts& batches, const Spe
   return rule.least_batch == 0 || is_near ? whole : fine;
 }
 
-// The step lasts as long as the first full batch, or until some worker has rounded its part up.
+// The step lasts until one batch is full and all have their least size, or until some worker has
+// rounded its part up from there.
 Counts ShrinkBatches(const ShareRule& rule, const Counts& batches, const Speeds& speeds) {
   const Counts least = LeastBatches(rule, batches);
   const auto done_in = [&](double time, size_t rank) {
@@ -87,7 +88,8 @@ Counts ShrinkBatches(const ShareRule& rule, const Counts& batches, const Speeds&
   double shortest = HUGE_VAL;
   for (size_t rank = 0; rank < batches.size(); ++rank)
     shortest = std::min(shortest, static_cast<double>(batches[rank]) / speeds[rank]);
-  std::set<double> times = {shortest, TimeOf(least, speeds)};
+  shortest = std::max(shortest, TimeOf(least, speeds));
+  std::set<double> times = {shortest};
   for (size_t rank = 0; rank < batches.size(); ++rank)
     times.insert(static_cast<double>(done_in(shortest, rank) + rule.processes) / speeds[rank]);
 
