@@ -32,7 +32,7 @@ gg_library(ggctl
        output/views/schedule_view.cc output/views/simulation_view.cc output/views/tensorboard.cc output/views/weights_view.cc
        output/views/worker_pace.cc screens/full_screen.cc screens/top_feed.cc screens/top_screen.cc self_test/part.cc
        self_test/part_process.cc self_test/self_test.cc self_test/self_test_report.cc client/delivery.cc client/program_saves.cc
-       output/views/ddp_job.cc output/views/result_view.cc
+       output/views/ddp_job.cc output/views/result_view.cc output/views/speed_use_view.cc
   DEPS core core/spec core/schedule files files/storage model model/onnx model/package model/safetensors model/zoo platform platform/flags proto proto/codec proto/json proto/json/spec rdma rdma/check security security/grpc telemetry web worker/checkpoint worker/data worker/data/image worker/data/formats ggctl/data ggctl/jobfile ggctl/cluster ggctl/doctor ggctl/report ggctl/simulator
   EXT grpc json cli11
   ABSL status statusor strings str_format time span cord)

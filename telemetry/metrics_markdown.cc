@@ -105,6 +105,29 @@ sum by (train_job) (
 )");
 }
 
+constexpr absl::string_view kSpeedUseSection = R"(## Use of the summed speed
+
+A machine's *speed* is the samples per second that it trains with its present batch, without waits for other workers.
+`gossipgrad_job_speed_used_ratio` is the job's throughput divided by the sum of these speeds. `ggctl top`, the page and
+the result show the same figure. The result's covers all training, but not the time in which the job starts, is paused
+or waits for workers. `gossipgrad_job_speed_lost_ratio` divides the rest by `cause`:
+
+| cause | what holds the job back |
+| --- | --- |
+| `compute` | One worker needs longer for its share than the others. New shares follow if that lasts. |
+| `data` | One worker waits for its own samples. |
+| `fixed-batch` | Batches have a fixed shape, so a slow worker cannot get a smaller one. |
+| `small-batch` | A step has too few samples to divide them by speed. |
+| `own-batches` | The script draws its own batches, and `job.steps` has no `micro_batches=`. |
+| `loop-length` | The script relies on `len(loader)`, so new shares wait for the end of its loop. A script that counts its batches itself gets none. |
+| `shares-off` | The job's settings keep the shares equal, as `exchange.adaptive_deadline: false` does. |
+| `set-aside` | Machines that would only slow the job are set aside. Their speed counts as unused. |
+| `link` | All workers wait, and the measured link explains it. |
+| `exchange` | All workers wait, although the link is fast: their steps vary in length, or share busy CPUs. |
+| `evaluation` | Workers evaluate or save. This part is always the mean since the job last started. |
+
+)";
+
 }  // namespace
 
 std::string MetricsMarkdown() {
@@ -139,8 +162,9 @@ std::string MetricsMarkdown() {
       "name that it logs. The retained series of a "
       "previous job are extra.\n"
       "No metric is labelled by worker pair. The coordinator has up to 156 series, 16 for each job "
-      "on record, and one\n"
-      "for each worker of a running job, besides the relayed ones.\n\n"
+      "on record, 12 more\n"
+      "while it runs, and 4 for each worker of a running job, besides the relayed ones.\n\n",
+      kSpeedUseSection,
       "## Not provided\n\n"
       "- Detail levels. One set of series makes every panel and alert work on every cluster. Drop "
       "unwanted series with\n"

@@ -125,8 +125,7 @@ absl::StatusOr<Json> PartnersToJson(const gossipgrad::v1::Job& job, std::optiona
     } else if (!job.progress().has_pairing()) {
       if (view.size() > 1) {
         note = plan.streams ? "not shown with fragments, a period or an outer optimizer"
-               : !job.tuning().shares().empty() ? "not shown out of lock step"
-                                                : "no worker has reported its partners yet";
+                            : "no worker has reported its partners yet";
       }
     } else {
       const int64_t partners = plan.partners;

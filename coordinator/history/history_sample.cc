@@ -101,6 +101,7 @@ std::optional<HistorySample> SampleOf(const Job& job, const JobProgress& progres
   v1::HistoryPoint& point = sample.point;
   *point.mutable_time() = ToProto(progress.last_updated);
   point.set_step(progress.step);
+  point.set_total_steps(progress.total_steps);
   point.set_epoch(progress.epoch);
   point.set_first_view(job.first_view);
   point.set_learning_rate(progress.learning_rate);

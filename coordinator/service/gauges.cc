@@ -26,6 +26,11 @@ constexpr GaugeId kOfJob[] = {GaugeId::kJobState,       GaugeId::kJobInfo,
                               GaugeId::kJobWorkersMin,  GaugeId::kConsensusDistance,
                               GaugeId::kStragglerScore, GaugeId::kJobSuspended};
 
+// The figures of SpeedUse, which exist only while the job trains.
+constexpr GaugeId kOfSpeedUse[] = {GaugeId::kJobSpeedUsed, GaugeId::kJobSpeedLost,
+                                   GaugeId::kMachineSamples, GaugeId::kMachineSpeed,
+                                   GaugeId::kMachineUsed};
+
 std::string LabelOf(JobState state) {
   return absl::AsciiStrToLower(Name(state));
 }
@@ -108,6 +113,7 @@ void Gauges::UpdateJobs(const ClusterState& state, absl::Time now) {
     it->second.revision = job->revision;
     ShowJob(*job);
     ShowPace(*job, &it->second.scored);
+    ShowSpeedUse(*job, &it->second.machines);
   }
 }
 
@@ -170,7 +176,38 @@ void Gauges::ShowPace(const Job& job, std::set<std::string>* scored) {
   }
 }
 
+void Gauges::ShowSpeedUse(const Job& job, std::set<std::string>* machines) {
+  const std::string& name = job.spec.name;
+  std::set<std::string> gone = std::exchange(*machines, {});
+  if (!job.progress.speed_use.has_value()) {
+    for (const GaugeId id : kOfSpeedUse) sink_->Forget(id, name);
+    return;
+  }
+  const SpeedUse& use = *job.progress.speed_use;
+  sink_->Set(GaugeId::kJobSpeedUsed, use.used_ratio, name);
+  for (const absl::string_view cause : speed_limit::kAll) {
+    double lost = 0;
+    for (const SpeedUse::Limit& limit : use.limits) {
+      if (limit.cause == cause) lost += limit.lost_ratio;
+    }
+    sink_->Set(GaugeId::kJobSpeedLost, lost, {name, cause});
+  }
+  for (const SpeedUse::Machine& machine : use.machines) {
+    gone.erase(machine.worker_id);
+    machines->insert(machine.worker_id);
+    sink_->Set(GaugeId::kMachineSamples, machine.samples, {name, machine.worker_id});
+    sink_->Set(GaugeId::kMachineSpeed, machine.relative_speed, {name, machine.worker_id});
+    sink_->Set(GaugeId::kMachineUsed, machine.used_ratio, {name, machine.worker_id});
+  }
+  for (const std::string& worker : gone) {
+    for (const GaugeId id :
+         {GaugeId::kMachineSamples, GaugeId::kMachineSpeed, GaugeId::kMachineUsed})
+      sink_->Forget(id, {name, worker});
+  }
+}
+
 void Gauges::ForgetJob(const std::string& name) {
+  for (const GaugeId id : kOfSpeedUse) sink_->Forget(id, name);
   for (const GaugeId id : kOfJob) sink_->Forget(id, name);
 }
 

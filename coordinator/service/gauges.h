@@ -34,11 +34,13 @@ class Gauges {
   struct Shown {
     uint64_t number = 0;
     uint64_t revision = 0;
-    std::set<std::string> scored;  // workers that have a straggler score
+    std::set<std::string> scored;    // workers that have a straggler score
+    std::set<std::string> machines;  // workers that have the series of SpeedUse::Machine
   };
   void UpdateJobs(const ClusterState& state, absl::Time now);
   void ShowJob(const Job& job);
   void ShowPace(const Job& job, std::set<std::string>* scored);
+  void ShowSpeedUse(const Job& job, std::set<std::string>* machines);
   void ForgetJob(const std::string& name);
   void UpdateDemand(const ClusterState& state);
   void UpdateWorkers(const ClusterState& state, absl::Time now);

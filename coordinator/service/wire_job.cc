@@ -240,6 +240,17 @@ void AddRisks(const Job& job, v1::Job* out) {
   if (out->sites_size() < 2) out->clear_sites();
 }
 
+void DropDetailsForList(v1::Job& job) {
+  v1::JobProgress& progress = *job.mutable_progress();
+  if (progress.has_speed_use()) progress.mutable_speed_use()->clear_machines();
+  if (progress.has_total_speed_use()) progress.mutable_total_speed_use()->clear_machines();
+  if (!job.has_result()) return;
+  v1::JobResult& result = *job.mutable_result();
+  if (result.has_speed_use()) result.mutable_speed_use()->clear_machines();
+  result.clear_assessment();
+  result.clear_class_names();  // up to 1 MiB for each job of a list
+}
+
 enum class JobDetail { kBrief, kFull };
 
 v1::Job JobWithoutWorkers(const ClusterState& state, const Job& job, History history,
@@ -274,9 +285,8 @@ v1::Job JobWithoutWorkers(const ClusterState& state, const Job& job, History his
   if (history == History::kWith) {
     AddCurve(job.progress, out.mutable_progress());
     for (const JobNote& note : job.notes) *out.add_events() = ToProto(note);
-  } else if (out.has_result()) {
-    out.mutable_result()->clear_assessment();
-    out.mutable_result()->clear_class_names();  // up to 1 MiB for each job of a list
+  } else {
+    DropDetailsForList(out);
   }
   if (detail == JobDetail::kFull || history == History::kWith) {
     // Those passed over come first, since the last is the one to resume from.
@@ -293,12 +303,12 @@ v1::Job JobWithoutWorkers(const ClusterState& state, const Job& job, History his
   AddRisks(job, &out);
   out.set_restarts(static_cast<uint32_t>(job.restarts));
   out.set_view(job.view);
-  const ExchangeTuning tuning = WithDefaults(job.tuning.exchange, DefaultTuningOf(job));
+  const ExchangeTuning tuning = WithDefaults(job.tuning, DefaultTuningOf(job));
   if (tuning != ExchangeTuning()) *out.mutable_tuning() = ToProto(tuning);
   out.set_revision(job.revision);
   if (detail == JobDetail::kBrief) {
     if (out.has_result()) out.mutable_result()->clear_replica_accuracy();
-    out.clear_tuning();  // without its shares it would mean lock step
+    out.clear_tuning();  // without its shares it would mean equal ones
   }
   return out;
 }

@@ -10,6 +10,39 @@ namespace {
 
 namespace v1 = gossipgrad::v1;
 
+#define GG_MACHINE_FIELDS(X) \
+  X(worker_id) X(seconds) X(samples) X(samples_per_second) X(relative_speed) X(used_ratio)
+#define GG_LIMIT_FIELDS(X) X(cause) X(worker_id) X(lost_ratio) X(message)
+
+void WriteSpeedUse(const SpeedUse& use, v1::SpeedUse& message) {
+  for (const SpeedUse::Machine& from : use.machines) {
+    v1::SpeedUse::Machine& to = *message.add_machines();
+    GG_MACHINE_FIELDS(GG_TO_MESSAGE)
+  }
+  for (const SpeedUse::Limit& from : use.limits) {
+    v1::SpeedUse::Limit& to = *message.add_limits();
+    GG_LIMIT_FIELDS(GG_TO_MESSAGE)
+  }
+  message.set_seconds(use.seconds);
+  message.set_samples_per_second(use.samples_per_second);
+  message.set_used_ratio(use.used_ratio);
+}
+
+SpeedUse ReadSpeedUse(const v1::SpeedUse& message) {
+  SpeedUse use = {.seconds = message.seconds(),
+                  .samples_per_second = message.samples_per_second(),
+                  .used_ratio = message.used_ratio()};
+  for (const v1::SpeedUse::Machine& from : message.machines()) {
+    SpeedUse::Machine& to = use.machines.emplace_back();
+    GG_MACHINE_FIELDS(GG_FROM_MESSAGE)
+  }
+  for (const v1::SpeedUse::Limit& from : message.limits()) {
+    SpeedUse::Limit& to = use.limits.emplace_back();
+    GG_LIMIT_FIELDS(GG_FROM_MESSAGE)
+  }
+  return use;
+}
+
 }  // namespace
 
 // clang-format off
@@ -68,6 +101,9 @@ v1::JobProgress ToProto(const JobProgress& from) {
   if (from.last_updated != absl::InfinitePast())
     *to.mutable_last_updated() = ToProto(from.last_updated);
   if (from.pairing.has_value()) *to.mutable_pairing() = ToProto(*from.pairing);
+  if (from.speed_use.has_value()) WriteSpeedUse(*from.speed_use, *to.mutable_speed_use());
+  if (from.total_speed_use.has_value())
+    WriteSpeedUse(*from.total_speed_use, *to.mutable_total_speed_use());
   return to;
 }
 
@@ -84,6 +120,8 @@ JobProgress FromProto(const v1::JobProgress& from) {
   if (from.has_last_updated()) to.last_updated = FromProto(from.last_updated());
   for (const v1::EpochPoint& point : from.curve()) to.curve.push_back(FromProto(point));
   if (from.has_pairing()) to.pairing = FromProto(from.pairing());
+  if (from.has_speed_use()) to.speed_use = ReadSpeedUse(from.speed_use());
+  if (from.has_total_speed_use()) to.total_speed_use = ReadSpeedUse(from.total_speed_use());
   return to;
 }
 
@@ -93,6 +131,7 @@ v1::JobResult ToProto(const JobResult& from) {
   GG_LOGGED_TO_MESSAGE()
   GG_RESULT_LISTS(GG_LIST_TO_MESSAGE)
   if (from.assessment.samples > 0) *to.mutable_assessment() = AssessmentToProto(from.assessment);
+  if (from.speed_use.has_value()) WriteSpeedUse(*from.speed_use, *to.mutable_speed_use());
   if (from.test_top5_accuracy >= 0) to.set_test_top5_accuracy(from.test_top5_accuracy);
   to.mutable_phase_seconds()->insert(from.phase_seconds.begin(), from.phase_seconds.end());
   return to;
@@ -104,6 +143,7 @@ JobResult FromProto(const v1::JobResult& from) {
   GG_LOGGED_FROM_MESSAGE()
   GG_RESULT_LISTS(GG_LIST_FROM_MESSAGE)
   to.assessment = AssessmentFromProto(from.assessment());
+  if (from.has_speed_use()) to.speed_use = ReadSpeedUse(from.speed_use());
   if (from.has_test_top5_accuracy()) to.test_top5_accuracy = from.test_top5_accuracy();
   to.phase_seconds.insert(from.phase_seconds().begin(), from.phase_seconds().end());
   return to;

@@ -143,6 +143,16 @@ namespace gg {
     "Root mean square distance of the replicas' weights from their mean. While a job that exchanges weights runs, this is estimated from the distances between partners before mixing: their root mean square times the square root of (p - 1) / (2 p), for p workers (or groups, with schedule hierarchical). Methods that average models report the value just before the last average. After the final average, if there is one, the value is exact.") \
   X(kStragglerScore, "gossipgrad_straggler_score", "train_job,worker", "coordinator",                                \
     "The worker's slowness, as in events, ggctl and the page: its step time without waits, divided by the median of the other workers; 1 is normal, 2 is half as fast. Only while the job runs.") \
+  X(kJobSpeedUsed, "gossipgrad_job_speed_used_ratio", "train_job", "coordinator",                                    \
+    "Fraction of its machines' summed speed that the job uses. A machine's speed is its samples per second without waits for others. Only while the job runs, and not for a DDP program.") \
+  X(kJobSpeedLost, "gossipgrad_job_speed_lost_ratio", "train_job,cause", "coordinator",                              \
+    "The rest of the summed speed, by what holds the job back; `ggctl top` gives the remedy.")                       \
+  X(kMachineSamples, "gossipgrad_machine_step_samples", "train_job,worker", "coordinator",                           \
+    "The worker's samples of a step; 0 while it is set aside. Only while the job runs, for its 64 slowest workers.") \
+  X(kMachineSpeed, "gossipgrad_machine_speed_ratio", "train_job,worker", "coordinator",                              \
+    "The worker's speed, divided by that of the job's fastest. Only while the job runs, for its 64 slowest workers.") \
+  X(kMachineUsed, "gossipgrad_machine_speed_used_ratio", "train_job,worker", "coordinator",                          \
+    "Fraction of the worker's speed that the job uses. Only while the job runs, for its 64 slowest workers.")        \
   X(kWorkers, "gossipgrad_workers", "state", "coordinator", "Registered workers by state.")                          \
   X(kPoolWorkersWanted, "gossipgrad_pool_workers_wanted", "", "coordinator",                                         \
     "Workers that the pool needs, for an autoscaler: those that jobs hold, plus workers.min of each pending job. Jobs with workers.dedicated do not count.") \

@@ -27,6 +27,7 @@
 #include "ggctl/output/views/job_workers.h"
 #include "ggctl/output/views/result_view.h"
 #include "ggctl/output/views/script_job.h"
+#include "ggctl/output/views/speed_use_view.h"
 #include "proto/json/brief_job.h"
 
 namespace gg {
@@ -242,6 +243,7 @@ OutcomeRows SummaryRows(const v1::Job& job) {
                                                       *r.train_loss().rbegin(), EpochWord(job)));
     }
     rows.emplace_back("throughput", ThroughputText(job, r.samples_per_second()));
+    rows.append_range(SpeedUseRows(job));
     if (const double share = job.progress().evaluation_ratio(); RunsScript(job) && share >= 0.01) {
       rows.emplace_back("evaluation",
                         Percent(share) + " of the time, with saving; not counted above");

@@ -57,7 +57,7 @@ void AddSets(CLI::App& app, std::vector<std::string>* sets) {
       ->allow_extra_args(false);
   app.add_flag_callback(
       "--deterministic", [sets] { sets->push_back("train.deterministic=true"); },
-      "Use fixed kernels and keep lock step; short for --set train.deterministic=true");
+      "Use fixed kernels and equal shares; short for --set train.deterministic=true");
 }
 
 void AddJobInput(CLI::App& app, JobInput* input) {

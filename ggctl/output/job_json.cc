@@ -89,6 +89,8 @@ Json OutcomeToJson(const RunOutcome& outcome) {
     result.set_comm_wait_ratio(job.progress().comm_wait_ratio());
     result.set_ring_wait_ratio(job.progress().ring_wait_ratio());
     result.set_test_accuracy(-1);
+    if (job.progress().has_total_speed_use())
+      *result.mutable_speed_use() = job.progress().total_speed_use();
     *result.mutable_logged() = job.progress().logged();
   }
   json.update(ResultToJson(result));

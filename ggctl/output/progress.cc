@@ -110,10 +110,10 @@ bool Trains(v1::JobState state) {
 // These change what the result means or how long it takes, so they must not wait for
 // `ggctl describe`.
 constexpr absl::string_view kUrgentReasons[] = {
-    "ResumeChanged", "BadRecord",     "DataWarning",      "Straggler",     "StragglerRecovered",
-    "NoWait",        "Rebalanced",    "LockStep",         "ExchangeTuned", "LinkBound",
-    "HybridGroups",  "ScriptWarning", "CheckpointFailed", "Restarted",     "SaveUnconfirmed",
-    "Stalled",       "NeverSaved",    "StartedOver",      "Resized",       "RestartPlanned"};
+    "ResumeChanged", "BadRecord",        "DataWarning",   "Straggler",       "StragglerRecovered",
+    "Shares",        "SetAside",         "ExchangeTuned", "LinkBound",       "HybridGroups",
+    "ScriptWarning", "CheckpointFailed", "Restarted",     "SaveUnconfirmed", "Stalled",
+    "NeverSaved",    "StartedOver",      "Resized",       "RestartPlanned"};
 
 // Those events of a job, each once.
 class UrgentEvents {
@@ -122,12 +122,8 @@ class UrgentEvents {
   std::string Take(const v1::Job& job) {
     std::string lines;
     std::set<std::string> present;
-    // Why a job stays in lock step matters only once it waits for somebody.
-    const bool waits = std::ranges::any_of(
-        job.events(), [](const v1::JobEvent& event) { return event.reason() == "Straggler"; });
     for (const v1::JobEvent& event : job.events()) {
-      const bool remedy = waits && event.reason() == "LockStepNeeded";
-      if (!remedy && std::ranges::count(kUrgentReasons, event.reason()) == 0) continue;
+      if (std::ranges::count(kUrgentReasons, event.reason()) == 0) continue;
       if (absl::EndsWith(event.message(), kCheckpointLeftOut)) continue;  // the disk is only busy
       const std::string line =
           absl::StrCat(event.type() == "Normal" ? "note: " : "warning: ", event.reason(), ": ",

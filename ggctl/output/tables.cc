@@ -18,6 +18,7 @@
 #include "ggctl/output/views/ddp_job.h"
 #include "ggctl/output/views/job_workers.h"
 #include "ggctl/output/views/script_job.h"
+#include "ggctl/output/views/speed_use_view.h"
 #include "proto/codec/link_notes.h"
 #include "proto/json/brief_job.h"
 
@@ -120,14 +121,7 @@ std::string ShortAddress(absl::string_view address) {
 
 std::string TuningText(const v1::Job& job) {
   const v1::ExchangeTuning& tuning = job.tuning();
-  const bool no_wait = !tuning.shares().empty();
-  std::string shares = absl::StrCat("by rank: ", absl::StrJoin(tuning.shares(), " "));
-  if (static_cast<size_t>(tuning.shares_size()) > kMaxWorkersInFull) {
-    const auto [low, high] = std::minmax_element(tuning.shares().begin(), tuning.shares().end());
-    shares = absl::StrCat("from ", *low, " to ", *high);
-  }
-  std::string text =
-      no_wait ? absl::StrCat("no-wait (shares of the samples ", shares, ")") : "lock step";
+  std::string text = tuning.shares().empty() ? "equal shares" : "shares by speed";
   if (!tuning.algorithm().empty()) absl::StrAppend(&text, ", algorithm ", tuning.algorithm());
   if (!tuning.payload().empty()) absl::StrAppend(&text, ", payload ", tuning.payload());
   if (!tuning.overlap().empty()) absl::StrAppend(&text, ", overlap ", tuning.overlap());
@@ -135,8 +129,7 @@ std::string TuningText(const v1::Job& job) {
   if (tuning.partners() > 0) absl::StrAppend(&text, ", partners ", tuning.partners());
   if (tuning.fragments() > 0) absl::StrAppend(&text, ", fragments ", tuning.fragments());
   if (tuning.period() > 0) absl::StrAppend(&text, ", period ", tuning.period());
-  if ((no_wait || tuning.ring_paused()) && !RunsScript(job))
-    absl::StrAppend(&text, ", sample ring paused");
+  if (tuning.ring_paused() && !RunsScript(job)) absl::StrAppend(&text, ", sample ring paused");
   return Printable(text);
 }
 
@@ -236,6 +229,8 @@ Rows MemberTable(const v1::Job& job, bool wide) {
   if (wide)
     head.insert(head.end(), {EpochTitle({&job, 1}), "HOST", "TOPOLOGY", "PID", "ADDRESS", "RDMA",
                              "DEVICE", "HEARTBEAT"});
+  const v1::SpeedUse* const use = ShownSpeedUse(job);
+  if (use != nullptr) head.insert(head.end(), {"SAMPLES/STEP", "SPEED", "USED"});
   head.push_back("REASON");
   Rows rows = {head};
   for (const v1::WorkerStatus& w : job.workers()) {
@@ -257,6 +252,7 @@ Rows MemberTable(const v1::Job& job, bool wide) {
                   absl::StrCat(w.pid()), ShortAddress(w.address()), Rdma(w), OneWord(w.device()),
                   w.has_last_heartbeat() ? Age(true, w.last_heartbeat()) : ""});
     }
+    if (use != nullptr) row.append_range(MachineCells(*use, w.worker_id()));
     row.push_back(w.reason());
     rows.push_back(std::move(row));
   }

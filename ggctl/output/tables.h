@@ -18,13 +18,13 @@ using Rows = std::vector<std::vector<std::string>>;
 // Host and port of what a worker published; what its peers use beside them is for programs.
 std::string ShortAddress(absl::string_view address);
 
-// How the job's view departs from its spec, in one line: "no-wait (shares 64 13), encoding int8".
+// How the job's view departs from its spec, in one line: "shares by speed, encoding int8".
 std::string TuningText(const gossipgrad::v1::Job& job);
 
 // The last column is LOGGED if a job runs a script, and SCRIPTS if a worker allows scripts.
 Rows JobTable(const std::vector<gossipgrad::v1::Job>& jobs, bool wide);
 Rows WorkerTable(const std::vector<gossipgrad::v1::WorkerStatus>& workers, bool wide);
-// The workers of one job, in rank order.
+// The workers of one job, in rank order. SAMPLES/STEP, SPEED and USED appear once they are known.
 Rows MemberTable(const gossipgrad::v1::Job& job, bool wide);
 // The ranks in each site, as the job's members report it. Empty unless there are several sites.
 Rows SiteTable(const gossipgrad::v1::Job& job);

@@ -21,6 +21,7 @@
 #include "ggctl/output/views/job_numbers.h"
 #include "ggctl/output/views/partner_text.h"
 #include "ggctl/output/views/script_job.h"
+#include "ggctl/output/views/speed_use_view.h"
 #include "ggctl/output/views/worker_pace.h"
 #include "proto/json/brief_job.h"
 
@@ -50,7 +51,7 @@ constexpr JobOrder kJobOrders[] = {
      }},
 };
 
-// Without waits, as `describe` ranks workers: in lock step all have the same samples per second.
+// Without waits, as `describe` ranks workers: with equal shares all have the same samples per second.
 double OwnSecondsPerSample(const v1::WorkerStatus& worker) {
   const double seconds = (1 - worker.comm_wait_ratio()) / worker.samples_per_second();
   return std::isfinite(seconds) ? seconds : 0;
@@ -332,6 +333,7 @@ std::vector<std::string> TopScreen::DrawJob(const TopStyle& style) const {
   if (const double share = job.progress().evaluation_ratio(); share > 0) {
     lines.push_back(Named("evaluation", Percent(share) + " of the time, outside the steps", style));
   }
+  for (const auto& [name, text] : SpeedUseRows(job)) Append(NamedLines(name, text, style), &lines);
   if (data_.history.workers_size() > 1) Append(NamedLines("slow", SlowText(job), style), &lines);
   if (job.has_tuning()) lines.push_back(Named("tuning", TuningText(job), style));
   if (OmittedMembers(job) > 0) {
@@ -364,8 +366,8 @@ std::vector<std::string> TopScreen::DrawWorkers(const TopStyle& style, int room)
                    });
   const std::vector<std::string> table =
       FittingTable(MemberTable(job, /*wide=*/true),
-                   {"RANK", "NAME", "STATE", "STEP", "LOSS", "SAMPLES/S", "STEPS/S", "EXPOSED",
-                    "RING-WAIT", "SKIPPED", "HOST", "DEVICE"},
+                   {"RANK", "NAME", "STATE", "STEP", "LOSS", "SAMPLES/S", "STEPS/S", "SAMPLES/STEP",
+                    "SPEED", "USED", "EXPOSED", "RING-WAIT", "SKIPPED", "HOST", "DEVICE"},
                    style.width - 1);
   std::vector<std::string> lines = {Bold(Fit(table[0], style.width - 1), style)};
   const size_t first = 1 + std::min(first_worker_, table.size() - 2);

@@ -16,6 +16,7 @@
 #include "proto/json/brief_job.h"
 #include "proto/json/spec/api_version.h"
 #include "proto/json/spec/spec_json.h"
+#include "proto/json/speed_use_json.h"
 #include "proto/json/text.h"
 #include "proto/json/values.h"
 
@@ -66,25 +67,28 @@ Json PointToJson(const v1::EpochPoint& p) {
 }
 
 Json ProgressToJson(const v1::JobProgress& p) {
-  return {{"step", p.step()},
-          {"total_steps", p.total_steps() == 0 ? Json(nullptr) : Json(p.total_steps())},
-          {"percent", ProgressPercent(p)},
-          {"epoch", NumberToJson(p.epoch())},
-          {"total_epochs", p.total_epochs()},
-          {"loss", NumberToJson(p.loss())},
-          {"learning_rate", NumberToJson(p.learning_rate())},
-          {"samples_per_second", NumberToJson(p.samples_per_second())},
-          {"comm_wait_ratio", NumberToJson(p.comm_wait_ratio())},
-          {"ring_wait_ratio", NumberToJson(p.ring_wait_ratio())},
-          {"test_accuracy", KnownToJson(p.test_accuracy())},
-          {"test_loss", TestLossToJson(p)},
-          {"eta_seconds", KnownToJson(p.eta_seconds())},
-          {"last_updated", TimeToJson(p.has_last_updated(), p.last_updated())},
-          {"regression", p.regression()},
-          {"evaluation_ratio", NumberToJson(p.evaluation_ratio())},
-          {"bits", p.bits() == 0 ? Json(nullptr) : Json(p.bits())},
-          {"lost_steps", p.has_lost_steps() ? Json(p.lost_steps()) : Json(nullptr)},
-          {"curve", CurveToJson(p)}};
+  Json json = {{"step", p.step()},
+               {"total_steps", p.total_steps() == 0 ? Json(nullptr) : Json(p.total_steps())},
+               {"percent", ProgressPercent(p)},
+               {"epoch", NumberToJson(p.epoch())},
+               {"total_epochs", p.total_epochs()},
+               {"loss", NumberToJson(p.loss())},
+               {"learning_rate", NumberToJson(p.learning_rate())},
+               {"samples_per_second", NumberToJson(p.samples_per_second())},
+               {"comm_wait_ratio", NumberToJson(p.comm_wait_ratio())},
+               {"ring_wait_ratio", NumberToJson(p.ring_wait_ratio())},
+               {"test_accuracy", KnownToJson(p.test_accuracy())},
+               {"test_loss", TestLossToJson(p)},
+               {"eta_seconds", KnownToJson(p.eta_seconds())},
+               {"last_updated", TimeToJson(p.has_last_updated(), p.last_updated())},
+               {"regression", p.regression()},
+               {"evaluation_ratio", NumberToJson(p.evaluation_ratio())},
+               {"bits", p.bits() == 0 ? Json(nullptr) : Json(p.bits())},
+               {"lost_steps", p.has_lost_steps() ? Json(p.lost_steps()) : Json(nullptr)},
+               {"curve", CurveToJson(p)}};
+  if (p.has_speed_use()) json["speed_use"] = SpeedUseToJson(p.speed_use());
+  if (p.has_total_speed_use()) json["total_speed_use"] = SpeedUseToJson(p.total_speed_use());
+  return json;
 }
 
 // The values with which the view runs, whether the tuning or the spec sets them.
@@ -93,7 +97,7 @@ Json TuningToJson(const v1::Job& job) {
   const ExchangeSpec exchange = Tuned(FromProto(job.spec()), tuning).exchange;
   const int64_t workers =
       std::ranges::count_if(job.workers(), [](const auto& worker) { return worker.rank() >= 0; });
-  return {{"mode", tuning.no_wait() ? "no-wait" : "lock-step"},
+  return {{"mode", "lock-step"},  // There is no other, but keys are never removed.
           {"shares", tuning.shares},
           {"algorithm", exchange.algorithm},
           {"payload", exchange.payload},
@@ -102,7 +106,7 @@ Json TuningToJson(const v1::Job& job) {
           {"partners", PlanOf(exchange, std::max<int64_t>(1, workers)).partners},
           {"fragments", exchange.fragments},
           {"period", std::max<int64_t>(1, exchange.period)},
-          {"ring_paused", tuning.ring_paused || tuning.no_wait()}};
+          {"ring_paused", tuning.ring_paused}};
 }
 
 Json CheckpointToJson(const v1::Checkpoint& c) {
@@ -153,6 +157,7 @@ Json ResultToJson(const v1::JobResult& r) {
       {"classes", r.classes() == 0 ? Json(nullptr) : Json(r.classes())},
       {"class_names", std::vector<std::string>(r.class_names().begin(), r.class_names().end())}};
   json.update(AssessmentToJson(r));
+  if (r.has_speed_use()) json["speed_use"] = SpeedUseToJson(r.speed_use());
   for (const std::string& warning : r.warnings()) json["warnings"].push_back(warning);
   return WithLogged(r, std::move(json));
 }

@@ -29,12 +29,17 @@ double MeanEpochLength(const v1::HistoryPoint& point) {
   return static_cast<double>(point.step()) / point.epoch();
 }
 
+// With a constant global batch the total stays, whoever comes or goes. Stored points may lack it.
+bool IsRenumbered(const v1::HistoryPoint& from, const v1::HistoryPoint& to) {
+  return from.total_steps() > 0 && to.total_steps() > 0 ? from.total_steps() != to.total_steps()
+                                                        : from.workers() != to.workers();
+}
+
 // Epochs may differ in length, so they measure the distance only where step numbers cannot.
 CountedPoint CountFrom(const CountedPoint& previous, const v1::HistoryPoint& point,
                        bool starts_from_zero) {
   const v1::HistoryPoint& from = *previous.point;
-  int unsettled =
-      point.workers() == from.workers() ? previous.unsettled_points : kPointsUntilRenumbered;
+  int unsettled = IsRenumbered(from, point) ? kPointsUntilRenumbered : previous.unsettled_points;
   double steps = static_cast<double>(point.step()) - static_cast<double>(from.step());
   // A DDP program has no epochs, and may count each of its starts from 0.
   if (starts_from_zero && point.epoch() == 0 && point.first_view() != from.first_view())

@@ -136,6 +136,7 @@ class Metrics(ClusterTest):
             address = daemons.coordinator
             page = wait_for(lambda: next((p for p in [Page(address)] if
                                           p.has("gossipgrad_consensus_distance", train_job="goes-on") and
+                                          p.has("gossipgrad_machine_speed_ratio", train_job="goes-on", worker="w0") and
                                           p.has("gossipgrad_job_estimated_completion_timestamp_seconds") and
                                           p.has("gossipgrad_job_state", train_job="waits")), None), "progress")
             for job, state in (("done", "succeeded"), ("goes-on", "running"), ("waits", "pending")):
@@ -153,6 +154,10 @@ class Metrics(ClusterTest):
             self.assertEqual({(s.labels["train_job"], s.labels["worker"]) for s in scores},
                              {("goes-on", "w0"), ("goes-on", "w1")})
             self.assertTrue(all(0 < s.value < 100 for s in scores), scores)
+            used, lost = (page.total(f"gossipgrad_job_speed_{part}_ratio", train_job="goes-on") for part in ("used", "lost"))
+            self.assertGreater(used, 0)
+            self.assertAlmostEqual(used + lost, 1, places=3)
+            self.assertFalse(page.has("gossipgrad_job_speed_used_ratio", train_job="done"))
             self.assertEqual(page.total("grpc_server_handled_total", grpc_service="gossipgrad.v1.JobService",
                                         grpc_method="SubmitJob", grpc_code="OK"), 3)
             self.assertEqual(page.total("grpc_server_handling_seconds_count", grpc_method="SubmitJob"), 3)

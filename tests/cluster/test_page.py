@@ -66,6 +66,9 @@ class Served(ClusterTest):
         for path, verb in (("/api/v1/jobs", ("get", "jobs")), ("/api/v1/jobs/long", ("describe", "job", "long"))):
             self.assertEqual(document(cluster.coordinator, path), json.loads(cluster.ggctl(*verb, "-o", "json").stdout))
         history = document(cluster.coordinator, "/api/v1/jobs/long/history")
+        speed_use = document(cluster.coordinator, "/api/v1/jobs/long")["status"]["progress"]["total_speed_use"]
+        self.assertEqual([machine["worker"] for machine in speed_use["machines"]], ["w0", "w1"])
+        self.assertAlmostEqual(speed_use["used_ratio"] + sum(limit["lost_ratio"] for limit in speed_use["limits"]), 1, places=3)
         cluster.process_of["c"].send_signal(signal.SIGKILL)
         cluster.process_of["c"].wait()
         code, body = get(ui, "/api/v1/jobs")
@@ -73,6 +76,7 @@ class Served(ClusterTest):
         self.assertTrue(json.loads(body)["error"])
         cluster.start_coordinator()
         self.assertEqual(document(cluster.coordinator, "/api/v1/jobs/long/history"), history)
+        self.assertEqual(document(cluster.coordinator, "/api/v1/jobs/long")["status"]["progress"]["total_speed_use"], speed_use)
         wait_for(lambda: get(ui, "/api/v1/jobs")[0] == 200, "the coordinator behind ggctl ui")
 
     def test_partners_are_those_that_meet_also_after_a_checkpoint_and_a_loss(self):

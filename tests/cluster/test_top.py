@@ -41,6 +41,7 @@ class Top(ClusterTest):
         terminal.press("\r")
         self.wait_for(terminal, r"(?m)^loss +[▁-█ ]{3,}")
         self.wait_for(terminal, r"(?m)^computing +[█░▏▎▍▌▋▊▉]+ +[0-9.]+ ms")
+        self.wait_for(terminal, r"(?m)^speed +uses \d+% of its machines' summed speed")
         self.wait_for(terminal, r"(?m)^partners +step \d+: w0 ⇄ w1$")
         self.assertEqual(len(terminal.screen.lines), 30)
         terminal.press("s")

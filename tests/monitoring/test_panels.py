@@ -21,11 +21,12 @@ SPAN = 120  # seconds that the dashboards show
 
 
 def budget():
-    """Series that a worker may have, and the coordinator: in all, and more for each job."""
+    """Series that a worker may have, and the coordinator: with one running job."""
     text = (catalogue.ROOT / "docs/metrics.md").read_text()
     worker, = re.findall(r"has at most (\d+) series", text)
-    (coordinator, job), = re.findall(r"coordinator has up to (\d+) series, (\d+) for each", text)
-    return int(worker), int(coordinator) + int(job)
+    (coordinator, job, running, member), = re.findall(
+        r"coordinator has up to (\d+) series, (\d+) for each job on record, (\d+) more\swhile it runs, and (\d+) for each worker", text)
+    return int(worker), int(coordinator) + int(job) + int(running) + (WORKERS + 1) * int(member)
 
 
 def all_queries():

@@ -62,6 +62,22 @@ class Views(PageTest):
         expect(page.locator(".progress").get_by_text("Round").first).to_be_visible()
         expect(page.locator(".choice").filter(has_text="step")).to_contain_text("round")
 
+    def test_the_use_of_the_machines_is_shown_where_it_is_known(self):
+        progress = self.cluster.add_job("pool", like=JOB)["status"]["progress"]
+        machines = [{"worker": "fast", "samples": 32, "relative_speed": 1, "used_ratio": 0.25},
+                    {"worker": "slow", "samples": 32, "relative_speed": 0.25, "used_ratio": 1}]
+        progress["speed_use"] = {"used_ratio": 0.4, "held_back": "60% is lost because of a reason", "machines": machines}
+        progress["total_speed_use"] = {"used_ratio": 0.7, "held_back": "", "machines": machines}
+        page = self.open_job("pool")
+        section = page.get_by_role("region", name="Use of the machines")
+        expect(tile_of(page, "Speed used")).to_have_text(["40%", "last seconds"])
+        expect(section).to_contain_text("uses 40% of its machines' summed speed (70% so far). 60% is lost because of a reason.")
+        expect(section.get_by_role("row", name="slow").locator("td")).to_have_text(["32", "25%", "100%"])
+        del progress["speed_use"]
+        expect(tile_of(page, "Speed used")).to_have_text(["70%", "whole run"])
+        del progress["total_speed_use"]
+        expect(section).to_be_hidden()
+
     def test_sites_and_measured_links_are_shown(self):
         first, second = self.cluster.add_job("far", like=JOB)["status"]["workers"][:2]
         first["transport"] = "grpc over tcp; site: east; link: to b, round trip 60 ms"

@@ -109,7 +109,7 @@ function renumberingNote({step, steps_run: stepsRun}, job) {
   if (step === stepsRun) return '';
   return ` The curves count the ${count(stepsRun, 'step')} that ran. ` +
     (runsDdp(job) ? 'Other step numbers begin again at each restart.' :
-      'Other step numbers, and the total, are rescaled when the number of workers changes.');
+      'Other step numbers, and the total, are rescaled when the global batch changes.');
 }
 
 export class JobCharts {

@@ -8,6 +8,7 @@ import {count, duration, epochs, exposed, fixed, percent, plain, secondsSince, s
 import {countMembers, drawBar, drawState, isOver, percentDone, resultModel, trains} from './job_state.js';
 import {riskFacts} from './risks.js';
 import {algorithmOf, countsSteps, epochTitle, loggedNames, loggedValue, runsScript, throughputText, workloadOf} from './script.js';
+import {speedUseFacts} from './speed_use.js';
 import {addWorkerCommand} from './worker_advice.js';
 
 const STALLED_AFTER_MS = 10000;
@@ -77,6 +78,7 @@ function newestNumbers(job) {
   return [
     ...learning,
     [rate, throughputText(job, (result ?? progress).samples_per_second), explain, result ? 'whole run' : 'latest steps'],
+    ...speedUseFacts(job),
     ['Exposed communication', percent(exposed(run)), 'Share of step time spent waiting for partners', 'whole run'],
     ...(runsScript(job) ? [] :
       [['Sample ring wait', percent(run.ring_wait_ratio), 'Share of step time spent waiting for samples from a neighbour', 'whole run']]),

@@ -16,6 +16,7 @@ import {Pager, statesText} from './pager.js';
 import {PartnerGraph, stepsToShow} from './partner_graph.js';
 import {Restarts} from './risks.js';
 import {countsSteps, runsScript} from './script.js';
+import {Machines} from './speed_use.js';
 import {Table} from './table.js';
 import {workerColumns} from './worker_columns.js';
 
@@ -49,6 +50,7 @@ export class JobView {
     this.members = h('section', {'aria-label': 'Workers'}, h('h2', {}, 'Workers'),
       h('p', {class: 'note'}, "Each worker's own figures, from its latest report.", this.states), this.pager.element, this.workers.element);
     this.workers.element.classList.add('card');
+    this.machines = new Machines();
     this.links = new Links();
     this.outcome = new Outcome();
     this.events = new Events();
@@ -59,7 +61,7 @@ export class JobView {
     this.missing = h('section', {class: 'card empty', hidden: true}, h('h2', {}, 'Nothing to show'), h('p'),
       h('p', {}, h('a', {href: '#/jobs'}, 'All jobs')));
     this.columns = h('div', {class: 'columns'}, this.outcome.element, this.events.element);
-    this.body = h('div', {hidden: true}, this.charts.element, this.members, this.links.element, this.columns,
+    this.body = h('div', {hidden: true}, this.charts.element, this.machines.element, this.members, this.links.element, this.columns,
       this.restarts.element, this.log.element, this.checkpoints.element, this.settings.element);
     this.element = h('div', {}, h('nav', {class: 'crumbs', 'aria-label': 'Breadcrumb'}, h('a', {href: '#/jobs'}, 'Jobs')),
       this.summary.element, this.missing, this.body);
@@ -88,6 +90,7 @@ export class JobView {
     show(this.members, total > 0);
     setText(this.states, total > job.status.workers.length ? ` ${statesText(job.worker_counts.states)}.` : '');
     this.workers.update(job.status.workers, idleColumns(job));
+    this.machines.update(job);
     this.links.update(job.status.workers);
     this.placeLog(job);
     this.outcome.update(job);

@@ -337,6 +337,8 @@ JobProgress Summarise(const Job& job, absl::Time now) {
   progress.total_epochs = TotalEpochs(job);
   progress.lost_steps = job.progress.lost_steps;
   progress.last_updated = now;
+  progress.speed_use = RecentSpeedUse(job, now);
+  progress.total_speed_use = TotalSpeedUse(job, now);
   if (job.members.empty()) return progress;
   const std::optional<PreparedReport>& prepared = job.members.front().prepared;
   progress.bits = prepared.has_value() && prepared->bits > 0 ? prepared->bits : job.progress.bits;
@@ -398,6 +400,7 @@ JobProgress Summarise(const Job& job, absl::Time now) {
 JobProgress AtRest(JobProgress progress) {
   progress.eta_seconds = -1;
   progress.pairing.reset();
+  progress.speed_use.reset();
   progress.samples_per_second = progress.comm_wait_ratio = progress.ring_wait_ratio = 0;
   progress.evaluation_ratio = 0;
   return progress;

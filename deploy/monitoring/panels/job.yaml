@@ -182,6 +182,46 @@ rows:
           half: histogram_quantile(0.5, sum by (le) (rate(gossipgrad_step_duration_seconds_bucket[$__rate_interval])))
           99 of 100: histogram_quantile(0.99, sum by (le) (rate(gossipgrad_step_duration_seconds_bucket[$__rate_interval])))
 
+  - title: Use of the machines
+    needs: a built-in job, or a script that calls gossipgrad.join
+    panels:
+      - title: Summed speed used
+        width: 12
+        unit: percentunit
+        min: 0
+        max: 1
+        description: The job's throughput, divided by the sum of what its machines would train if they never waited.
+        queries:
+          "{{train_job}}": max by (train_job) (gossipgrad_job_speed_used_ratio)
+      - title: What holds the job back
+        width: 12
+        kind: stacked
+        unit: percentunit
+        min: 0
+        description: The unused part of the summed speed, by cause. `ggctl top` names the worker and the remedy.
+        queries:
+          "{{cause}}": avg by (cause) (gossipgrad_job_speed_lost_ratio)
+      - title: Samples of a step
+        unit: short
+        min: 0
+        description: Each worker's part of a step; 0 while it is set aside. Shows the 50 smallest.
+        queries:
+          "{{worker}}": bottomk(50, max by (worker) (gossipgrad_machine_step_samples))
+      - title: Speed of each machine
+        unit: percentunit
+        min: 0
+        max: 1
+        description: Samples per second without waits, relative to the job's fastest machine. Shows the 50 slowest.
+        queries:
+          "{{worker}}": bottomk(50, max by (worker) (gossipgrad_machine_speed_ratio))
+      - title: Use of each machine
+        unit: percentunit
+        min: 0
+        max: 1
+        description: Fraction of each machine's speed that the job uses. Shows the 50 least used.
+        queries:
+          "{{worker}}": bottomk(50, max by (worker) (gossipgrad_machine_speed_used_ratio))
+
   - title: Workers
     panels:
       - title: Stragglers

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
@@ -23,6 +24,7 @@
 #include "ggctl/output/views/ddp_job.h"
 #include "ggctl/output/views/job_workers.h"
 #include "ggctl/output/views/script_job.h"
+#include "ggctl/output/views/speed_use_view.h"
 #include "proto/codec/job_spec_codec.h"
 #include "proto/json/spec/spec_json.h"
 
@@ -61,6 +63,12 @@ std::string Describe(v1::Job job, bool wide, bool all) {
                     RunsDdp(job) ? "\n" : " from checkpoints\n");
   if (job.has_tuning()) absl::StrAppend(&out, "Tuning:    ", TuningText(job), "\n");
   if (job.progress().step() > 0) absl::StrAppend(&out, "Progress:  ", RenderLine(job), "\n");
+  if (!job.has_result()) {
+    for (auto [name, text] : SpeedUseRows(job)) {
+      name[0] = absl::ascii_toupper(static_cast<unsigned char>(name[0]));
+      absl::StrAppendFormat(&out, "%-11s%s\n", name + ":", text);
+    }
+  }
   // The line of progress and the result have these facts too.
   const bool has_facts =
       job.has_result() || (job.state() == v1::JOB_STATE_RUNNING && job.progress().step() > 0);

@@ -28,10 +28,12 @@
 #include "ggctl/output/views/job_workers.h"
 #include "ggctl/output/views/result_view.h"
 #include "ggctl/output/views/script_job.h"
+#include "ggctl/output/views/speed_use_view.h"
 #include "ggctl/report/page.h"
 #include "proto/codec/job_spec_codec.h"
 #include "proto/json/documents.h"
 #include "proto/json/spec/spec_json.h"
+#include "proto/json/speed_use_json.h"
 
 namespace gg {
 
@@ -143,6 +145,9 @@ std::vector<std::pair<std::string, std::string>> Headline(const v1::Job& job) {
   facts.emplace_back(
       RunsDdp(job) ? "Waiting for others, whole run" : "Waiting for partners, whole run",
       OrUnknown(measured, Percent(done ? ExposedRatio(r) : ExposedRatio(p))));
+  if (p.has_total_speed_use())
+    facts.emplace_back("Summed speed used, whole run",
+                       Percent(p.total_speed_use().used_ratio(), 0));
   if (p.evaluation_ratio() > 0)
     facts.emplace_back("Evaluation, outside the steps", Percent(p.evaluation_ratio()));
   for (auto [name, value] : DdpFacts(job, absl::Now())) {
@@ -184,6 +189,22 @@ void AddCourseOfJob(const JobReport& report, const std::vector<Chart::Mark>& eve
     absl::StrAppend(&text, " Dotted lines: events, numbered as in the list below.");
   page.Paragraph(text);
   page.Charts(charts);
+}
+
+void AddMachines(const v1::JobProgress& progress, Page& page) {
+  if (!progress.has_total_speed_use()) return;
+  const v1::SpeedUse& use = progress.total_speed_use();
+  page.Heading("Use of the machines");
+  const std::string reason = HeldBackBy(use);
+  page.Paragraph(absl::StrCat("Over the whole run, the job used ", Percent(use.used_ratio(), 0),
+                              " of its machines' summed speed.",
+                              reason.empty() ? "" : absl::StrCat(" ", reason, ".")));
+  Rows rows = {{"Worker", "Samples of a step", "Speed, of the fastest", "Used"}};
+  for (const v1::SpeedUse::Machine& machine : use.machines()) {
+    rows.push_back({machine.worker_id()});
+    rows.back().append_range(MachineCells(use, machine.worker_id()));
+  }
+  page.Table(rows);
 }
 
 void AddStragglers(const JobReport& report, const std::vector<Chart::Mark>& events, Page& page) {
@@ -293,6 +314,7 @@ std::string ReportToHtml(const JobReport& report) {
   page.Facts(Headline(job));
   AddCourseOfJob(report, events, page);
   AddNumbers(report, page);
+  AddMachines(job.progress(), page);
   AddStragglers(report, events, page);
   AddOutcome(job, page);
   AddEvents(job, labels, page);

@@ -11,7 +11,7 @@ gg_test(ggctl_test
              job_checks_test.cc model_checks_test.cc model_test.cc progress_test.cc rdma_view_test.cc report_test.cc schedule_test.cc verbs_test.cc wire_test.cc client_test.cc control_verbs_test.cc
              checkpoint_verbs_test.cc completion_test.cc contexts_test.cc job_report_test.cc new_job_test.cc results_test.cc script_views_test.cc top_test.cc tuning_views_test.cc
              json_path_test.cc listing_test.cc many_workers_test.cc port_forward_test.cc restart_test.cc data_verbs_test.cc script_verbs_test.cc simulate_test.cc
-             doctor_test.cc self_test_test.cc ddp_job_test.cc
+             doctor_test.cc self_test_test.cc ddp_job_test.cc speed_use_test.cc
         DEPS core core/spec files model model/onnx model/ops model/zoo platform proto proto/codec proto/json rdma rdma/check tests/support/fake_rdma ggctl ggctl/data ggctl/doctor ggctl/jobfile ggctl/report security security/grpc worker/checkpoint worker/engine/state worker/data/image EXT grpc json ABSL status strings time
         LABELS unit TURNS ENV GGCTL_CONFIG=/nonexistent "GOSSIPGRAD_CACHE_DIR=${CMAKE_CURRENT_BINARY_DIR}/cache")
 target_link_libraries(ggctl_test PRIVATE gg_ggctl_test_support)

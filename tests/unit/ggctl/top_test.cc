@@ -169,7 +169,7 @@ TEST(TopScreenTest, WorkersAreOrderedAndFitTheWindow) {
 }
 
 TEST(TopScreenTest, TheSlowestWorkerIsTheOneThatDescribeShowsFirst) {
-  v1::Job job = RunningJob("one");  // in lock step: the same samples per second
+  v1::Job job = RunningJob("one");  // with equal shares: the same samples per second
   job.mutable_workers(0)->set_comm_wait_ratio(0.6);
   job.mutable_workers(1)->set_comm_wait_ratio(0.1);
   ASSERT_EQ(WorstWorkers({job.workers(0), job.workers(1)}, 1)[0].worker_id(), "worker-1");

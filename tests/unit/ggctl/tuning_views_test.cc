@@ -14,11 +14,11 @@ namespace {
 TEST(TuningViews, TheLineNamesWhatDepartsFromTheSpec) {
   gossipgrad::v1::Job job;
   *job.mutable_tuning() = ToProto(ExchangeTuning{.encoding = "int8", .fragments = 2});
-  EXPECT_EQ(TuningText(job), "lock step, encoding int8, fragments 2");
-  *job.mutable_tuning() = ToProto(ExchangeTuning{.shares = {64, 13}});
-  EXPECT_EQ(TuningText(job), "no-wait (shares of the samples by rank: 64 13), sample ring paused");
+  EXPECT_EQ(TuningText(job), "equal shares, encoding int8, fragments 2");
+  *job.mutable_tuning() = ToProto(ExchangeTuning{.shares = {64, 13}, .ring_paused = true});
+  EXPECT_EQ(TuningText(job), "shares by speed, sample ring paused");
   job.mutable_spec()->mutable_script()->add_command("train.py");
-  EXPECT_EQ(TuningText(job), "no-wait (shares of the samples by rank: 64 13)");
+  EXPECT_EQ(TuningText(job), "shares by speed");
 }
 
 using TuningVerbsTest = VerbsTest;
@@ -40,9 +40,9 @@ TEST(TuningViews, JsonHasTheEffectiveValues) {
   EXPECT_FALSE(JobToJson(job)["status"].contains("tuning"));
   *job.mutable_tuning() = ToProto(ExchangeTuning{.shares = {64, 13}, .encoding = "int8"});
   EXPECT_EQ(JobToJson(job)["status"]["tuning"].dump(),
-            R"({"mode":"no-wait","shares":[64,13],"algorithm":"gossip-grad",)"
+            R"({"mode":"lock-step","shares":[64,13],"algorithm":"gossip-grad",)"
             R"("payload":"weights","overlap":"layerwise","encoding":"int8",)"
-            R"("partners":1,"fragments":1,"period":1,"ring_paused":true})");
+            R"("partners":1,"fragments":1,"period":1,"ring_paused":false})");
 }
 
 TEST(TuningViews, ALargeSiteShowsItsFirstRanks) {

@@ -17,6 +17,7 @@ struct Reported {
   double epoch;
   uint32_t workers;
   uint64_t first_view = 0;
+  uint64_t total_steps = 0;
 };
 
 std::vector<uint64_t> CountSteps(const std::vector<Reported>& reports,
@@ -28,6 +29,7 @@ std::vector<uint64_t> CountSteps(const std::vector<Reported>& reports,
     point.set_epoch(report.epoch);
     point.set_workers(report.workers);
     point.set_first_view(report.first_view);
+    point.set_total_steps(report.total_steps);
   }
   return StepsRun(history, progress);
 }
@@ -39,6 +41,16 @@ TEST(StepsRunTest, ALostWorkerAddsNoSteps) {
 
 TEST(StepsRunTest, AJoiningWorkerRemovesNoSteps) {
   EXPECT_THAT(CountSteps({{240, 8, 2}, {162, 8.1, 3}, {180, 9, 3}}), ElementsAre(240, 242, 260));
+}
+
+TEST(StepsRunTest, AConstantGlobalBatchKeepsTheScriptsNumbers) {
+  // The epochs differ in length.
+  EXPECT_THAT(CountSteps({{20, 1, 3, 1, 150}, {50, 2, 2, 1, 150}, {150, 4, 4, 1, 150}}),
+              ElementsAre(20, 50, 150));
+}
+
+TEST(StepsRunTest, SmallerSharesAddNoSteps) {
+  EXPECT_THAT(CountSteps({{160, 8, 3, 1, 200}, {270, 9, 3, 1, 300}}), ElementsAre(160, 180));
 }
 
 TEST(StepsRunTest, TheNumbersMayJumpAfterALongStandstill) {

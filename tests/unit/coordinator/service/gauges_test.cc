@@ -77,6 +77,32 @@ TEST_F(GaugesTest, OnlyBeginningAgainFromACheckpointIsARestart) {
               testing::ElementsAre(testing::Pair(testing::_, 2)));
 }
 
+TEST_F(GaugesTest, TheUseOfSpeedIsShownWhileItIsMeasured) {
+  Job job = MakeJob(1, "run", JobState::kRunning);
+  const auto show = [&] {
+    ++job.revision;
+    Show(job);
+    Update();
+  };
+  job.progress.speed_use = {.used_ratio = 0.4,
+                            .machines = {{"a", 5, 48, 128, 1, 0.25}, {"b", 5, 16, 32, 0.25, 1}},
+                            .limits = {{"data", "b", 0.6}}};
+  show();
+  EXPECT_EQ(At("gossipgrad_job_speed_used_ratio{run}"), 0.4);
+  EXPECT_EQ(At("gossipgrad_job_speed_lost_ratio{run,data}"), 0.6);
+  EXPECT_EQ(At("gossipgrad_job_speed_lost_ratio{run,link}"), 0);
+  job.progress.speed_use->machines.erase(job.progress.speed_use->machines.begin());
+  show();
+  EXPECT_EQ(sink_.Of("gossipgrad_machine_"),
+            (Series{{"gossipgrad_machine_step_samples{run,b}", 16},
+                    {"gossipgrad_machine_speed_ratio{run,b}", 0.25},
+                    {"gossipgrad_machine_speed_used_ratio{run,b}", 1}}));
+  job.progress.speed_use.reset();
+  show();
+  EXPECT_THAT(sink_.Of("gossipgrad_machine_"), IsEmpty());
+  EXPECT_THAT(sink_.Of("gossipgrad_job_speed_"), IsEmpty());
+}
+
 TEST_F(GaugesTest, TheStateOfAJobIsOneOfAll) {
   Job job = MakeJob(1, "lenet", JobState::kPending);
   Show(job);
