@@ -25,7 +25,7 @@ size_t UntouchedSteps(size_t length, const std::vector<SampleId>& unread, size_t
   return CeilDivide(length, batch) - CeilDivide(touched, batch);
 }
 
-std::vector<int64_t> Divide(int64_t total, const StepParts& parts) {
+std::vector<int64_t> Divide(int64_t total, const PartsOfStep& parts) {
   const int64_t ranks = std::ssize(parts.samples), unit = parts.whole_batch;
   const auto is_whole = [unit](int64_t samples) { return samples % unit == 0; };
   if (unit > 1 && is_whole(total) && total >= ranks * unit &&
@@ -54,7 +54,7 @@ std::vector<std::vector<size_t>> PlacesIn(size_t size, const std::vector<int64_t
 
 }  // namespace
 
-EpochDeal::EpochDeal(int64_t length, const SampleSet* read, const StepParts& parts)
+EpochDeal::EpochDeal(int64_t length, const SampleSet* read, const PartsOfStep& parts)
     : unread_(static_cast<size_t>(length)) {
   const auto batch = static_cast<size_t>(std::reduce(parts.samples.begin(), parts.samples.end()));
   size_t owed = 0;
@@ -77,7 +77,7 @@ EpochDeal::EpochDeal(int64_t length, const SampleSet* read, const StepParts& par
   if (left() > 0) AddSteps(1, std::min(batch, CeilDivide(left(), ranks) * ranks), parts);
 }
 
-void EpochDeal::AddSteps(uint64_t steps, size_t size, const StepParts& parts) {
+void EpochDeal::AddSteps(uint64_t steps, size_t size, const PartsOfStep& parts) {
   if (steps == 0) return;
   Run& run = runs_.emplace_back(steps_, steps, dealt_, size,
                                 PlacesIn(size, Divide(static_cast<int64_t>(size), parts)));

@@ -18,7 +18,7 @@
 
 namespace gg {
 
-struct StepParts {
+struct PartsOfStep {
   std::vector<int64_t> samples;  // of a whole step, by rank; each above 0
   // Their sum is the same in every view. What earlier steps have left unread then enlarges the next
   // ones, at most to twice that sum, instead of adding steps.
@@ -30,7 +30,7 @@ struct StepParts {
 class EpochDeal {
  public:
   // `read` may be null if nothing is, and may be longer than the epoch.
-  EpochDeal(int64_t length, const SampleSet* read, const StepParts& parts);
+  EpochDeal(int64_t length, const SampleSet* read, const PartsOfStep& parts);
 
   uint64_t steps() const { return steps_; }
 
@@ -58,7 +58,7 @@ class EpochDeal {
     std::vector<std::vector<size_t>> places;  // in a step, by rank
   };
 
-  void AddSteps(uint64_t steps, size_t size, const StepParts& parts);
+  void AddSteps(uint64_t steps, size_t size, const PartsOfStep& parts);
   std::vector<SampleId> Collect(Rank rank, uint64_t first, uint64_t end, size_t indices) const;
 
   size_t unread_ = 0;

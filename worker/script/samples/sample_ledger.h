@@ -30,7 +30,7 @@ class SampleLedger {
   struct Options {
     int64_t samples = 0;                               // of the longest epoch
     std::function<int64_t(uint64_t epoch)> length_of;  // Each has only so many of those.
-    StepParts parts;
+    PartsOfStep parts;
   };
 
   // Keeps `own` up to date, which must outlive this and has entered the view. `known`: by epoch,

@@ -40,8 +40,8 @@ absl::StatusOr<EpochShare> ShardReader::BeginEpoch(uint64_t epoch) {
             .samples = declared.samples,
             .length_of = [&declared](uint64_t each) { return declared.SamplesOf(each); },
             .parts = has_samples_
-                         ? StepParts{view.samples, declared.rule.global_batch > 0, whole_batch}
-                         : StepParts{.samples = {1}}});
+                         ? PartsOfStep{view.samples, declared.rule.global_batch > 0, whole_batch}
+                         : PartsOfStep{.samples = {1}}});
     if (has_samples_ && declared.rule.global_batch > 0 && !declared.rounds && !shared_.alone()) {
       GG_ASSIGN_OR_RETURN(loop_end_, AgreeOnLoopEnd(shared_, *ledger_, epoch));
     }

@@ -72,7 +72,8 @@ TEST(EpochDealTest, EveryUnreadPositionIsDealtOnceWhateverWasRead) {
     SCOPED_TRACE(seed);
     Rng rng(seed, "deal");
     const auto draw = [&rng](int64_t below) { return static_cast<int64_t>(rng.NextU64() % below); };
-    StepParts parts{.samples = std::vector<int64_t>(1 + draw(5)), .is_global_batch = draw(2) == 1};
+    PartsOfStep parts{.samples = std::vector<int64_t>(1 + draw(5)),
+                      .is_global_batch = draw(2) == 1};
     for (int64_t& part : parts.samples) part = 1 + draw(9);
     const int64_t batch = std::reduce(parts.samples.begin(), parts.samples.end());
     const int64_t length = 1 + draw(200), reached = draw(length + 1), holes = 1 + draw(10);
