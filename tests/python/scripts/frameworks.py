@@ -148,6 +148,7 @@ def with_accelerate(model):
         if options.plain
         else gossipgrad.accelerate.prepare(accelerator, *parts, epochs=options.epochs, **options.overrides)
     )
+    epoch_steps = len(loader) // 2
     for epoch in range(options.epochs) if options.plain else loader.epochs():
         for batch in loader:
             with accelerator.accumulate(wrapped):
@@ -156,7 +157,7 @@ def with_accelerate(model):
                 scheduler.step()
                 optimizer.zero_grad()
         if accelerator.is_main_process:
-            step = (epoch + 1) * len(loader) // 2
+            step = (epoch + 1) * epoch_steps
             note("evaluated", step, (model.linear(X.to(accelerator.device)).cpu() - Y).square().mean().item())
             note("rate", step, scheduler.get_last_lr()[0])
             note("saved", step)
