@@ -23,7 +23,7 @@ struct PartsOfStep {
   // Their sum is the same in every view. What earlier steps have left unread then enlarges the next
   // ones, at most to twice that sum, instead of adding steps.
   bool is_global_batch = false;
-  // If batches have a fixed shape, a step of another size is divided in such units where it can be.
+  // Where the parts are multiples of this, so are those of a step of another size, if they can be.
   int64_t whole_batch = 1;
 };
 

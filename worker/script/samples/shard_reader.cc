@@ -32,8 +32,8 @@ absl::StatusOr<EpochShare> ShardReader::BeginEpoch(uint64_t epoch) {
   const ViewContext& view = shared_.view;
   const ScriptDeclaration& declared = shared_.declared;
   if (!ledger_.has_value()) {
-    const bool is_fixed = shared_.context.workload->share_rule().least_batch == 0;
-    const int64_t whole_batch = is_fixed ? std::ranges::max(view.batches) : 1;
+    const bool are_equal = std::ranges::min(view.samples) == std::ranges::max(view.samples);
+    const int64_t whole_batch = are_equal ? 1 : std::ranges::max(view.batches);
     ledger_.emplace(
         shared_.context.state->standing, view.standing.value_or(Standing()).read,
         SampleLedger::Options{
