@@ -30,7 +30,8 @@ def main() -> None:
     parser.add_argument("--model", default="resnet18", help="a name in torchvision.models")
     parser.add_argument("--size", type=int, default=64, help="of the images, in pixels")
     parser.add_argument("--epochs", type=int, default=5)
-    parser.add_argument("--batch-size", type=int, default=32, help="per worker")
+    parser.add_argument("--global-batch", type=int, default=128, help="the samples of a step, on all workers together")
+    parser.add_argument("--batch-size", type=int, default=32, help="the most that this machine takes at once")
     parser.add_argument("--lr", type=float, default=0.02)
     parser.add_argument("--loader-workers", type=int, default=2)
     args = parser.parse_args()
@@ -48,16 +49,23 @@ def main() -> None:
     optimizer = torch.optim.SGD(model.parameters(), lr=args.lr, momentum=0.9, weight_decay=5e-4)
 
     job = gossipgrad.join(model, optimizer)
-    # Batch norm cannot train on a last batch of one image.
-    loader = job.loader(train, args.batch_size, epochs=args.epochs, drop_last=True, num_workers=args.loader_workers)
+    loader = job.loader(
+        train,
+        args.batch_size,
+        global_batch=args.global_batch,
+        epochs=args.epochs,
+        drop_last=True,  # batch norm cannot train on a batch of one image
+        num_workers=args.loader_workers,
+    )
     for _ in job.rounds():
         for x, y in loader:
-            optimizer.param_groups[0]["lr"] = args.lr * (1 - job.progress)
-            optimizer.zero_grad()
             loss = nn.functional.cross_entropy(model(x.to(device)), y.to(device))
-            loss.backward()  # type: ignore[no-untyped-call]
-            optimizer.step()
+            (loss / loader.batches_in_step).backward()  # type: ignore[no-untyped-call]
             job.log(loss=loss)
+            if loader.is_last_of_step:
+                optimizer.param_groups[0]["lr"] = args.lr * (1 - job.progress)
+                optimizer.step()
+                optimizer.zero_grad()
     job.finish()
 
     test_accuracy = accuracy(model, test, device)

@@ -70,7 +70,8 @@ def main() -> None:
     parser.add_argument("--text", type=Path, default=Path(pydoc_data.topics.__file__), help="a file or a directory")
     parser.add_argument("--steps", type=int, default=600)
     parser.add_argument("--round-steps", type=int, default=200, help="between evaluations")
-    parser.add_argument("--batch-size", type=int, default=4, help="per worker")
+    parser.add_argument("--global-batch", type=int, default=16, help="the samples of a step, on all workers together")
+    parser.add_argument("--batch-size", type=int, default=4, help="the most that this machine takes at once")
     parser.add_argument("--lr", type=float, default=0.006)
     args = parser.parse_args()
     train, validation = read(args.text)
@@ -79,16 +80,19 @@ def main() -> None:
     model = GPT().to(device)
     optimizer = torch.optim.AdamW(model.parameters(), betas=(0.9, 0.95), weight_decay=0.1)
     job = gossipgrad.join(model, optimizer)
-    loader = job.loader(train, args.batch_size, steps=args.steps, round_steps=args.round_steps)
+    loader = job.loader(
+        train, args.batch_size, global_batch=args.global_batch, steps=args.steps, round_steps=args.round_steps
+    )
     for _ in job.rounds():
         for rows in loader:
-            optimizer.param_groups[0]["lr"] = args.lr * schedule(job.progress)
-            optimizer.zero_grad()
             loss = model(rows.long().to(device))
-            loss.backward()
-            nn.utils.clip_grad_norm_(model.parameters(), 1.0)
-            optimizer.step()
+            (loss / loader.batches_in_step).backward()  # a faster worker has more batches in a step
             job.log(loss=loss)
+            if loader.is_last_of_step:
+                optimizer.param_groups[0]["lr"] = args.lr * schedule(job.progress)
+                nn.utils.clip_grad_norm_(model.parameters(), 1.0)
+                optimizer.step()
+                optimizer.zero_grad()
         with torch.no_grad():  # all workers hold the mean model here
             val_loss = torch.stack([model(rows.to(device)) for rows in draw(validation, 512, 0).chunk(32)]).mean()
         job.log(val_loss=val_loss)

@@ -25,7 +25,8 @@ def main() -> None:
     parser.add_argument("--text", type=Path, default=Path(pydoc_data.topics.__file__), help="a UTF-8 file")
     parser.add_argument("--rows", type=int, default=512, help=f"use at most this many rows of {CONTEXT} tokens")
     parser.add_argument("--epochs", type=int, default=1)
-    parser.add_argument("--batch-size", type=int, default=4, help="per worker")
+    parser.add_argument("--global-batch", type=int, default=16, help="the samples of a step, on all workers together")
+    parser.add_argument("--batch-size", type=int, default=4, help="the most that this machine takes at once")
     parser.add_argument("--lr", type=float, default=1e-3)
     parser.add_argument("--out", help="directory for the adapter")
     args = parser.parse_args()
@@ -45,15 +46,16 @@ def main() -> None:
     optimizer = torch.optim.AdamW([parameter for parameter in model.parameters() if parameter.requires_grad])
 
     job = gossipgrad.join(model, optimizer)
-    loader = job.loader(rows[~held_out], batch_size=args.batch_size, epochs=args.epochs)
+    loader = job.loader(rows[~held_out], args.batch_size, global_batch=args.global_batch, epochs=args.epochs)
     for _ in job.rounds():
         for batch in loader:
-            optimizer.param_groups[0]["lr"] = args.lr * (1 - job.progress)
-            optimizer.zero_grad()
             loss = model(batch.to(device), labels=batch.to(device)).loss
-            loss.backward()
-            optimizer.step()
+            (loss / loader.batches_in_step).backward()
             job.log(loss=loss)
+            if loader.is_last_of_step:
+                optimizer.param_groups[0]["lr"] = args.lr * (1 - job.progress)
+                optimizer.step()
+                optimizer.zero_grad()
     job.finish()
 
     model.eval()

@@ -27,11 +27,11 @@ def main() -> None:
     optimizer = torch.optim.AdamW(model.parameters(), 3e-3)
 
     job = gossipgrad.join(model, optimizer)
-    loader = job.loader(train, batch_size=4, steps=100, round_steps=50)
+    loader = job.loader(train, batch_size=4, global_batch=16, steps=100, round_steps=50)
     for _ in job.rounds():
         for batch in loader:
             loss = model(batch.to(device))
-            (loss / loader.batches_in_step).backward()  # a worker with fewer processes accumulates
+            (loss / loader.batches_in_step).backward()  # a worker with fewer or faster processes has more batches
             job.log(loss=loss)
             if loader.is_last_of_step:
                 optimizer.step()
