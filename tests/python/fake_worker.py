@@ -229,7 +229,7 @@ class Worker:
         """Ranks take turns until each has its part of a step. A short step repeats positions, and is shared evenly."""
         parts, whole = self._parts(), len(self.unread) - len(self.unread) % sum(self._parts())
         turns = [rank for turn in range(max(parts)) for rank in range(self.size) if turn < parts[rank]]
-        mine = [position for index, position in enumerate(self.unread[:whole]) if turns[index % len(turns)] == self.rank]
+        mine = [place for index, place in enumerate(self.unread[:whole]) if turns[index % len(turns)] == self.rank]
         count = -(-(len(self.unread) - whole) // self.size) * self.size
         return mine + (self.unread[whole:] + self.unread * self.size)[self.rank : count : self.size]
 
@@ -290,29 +290,6 @@ class Worker:
         self._send(
             "step", blob, step=self.step, epoch=self.epoch, rank=self.rank, size=self.size, view=self.view, **keys
         )
-
-
-class JumpingWorker(Worker):
-    """Gives the steps at `positions`, each with one sample, as losses may. A new view follows the first `locked`."""
-
-    def __init__(self, positions, locked=3, **options):
-        self.positions, self.locked = positions, locked
-        super().__init__(**options)
-
-    def _train(self):
-        self._wants_more(False)
-        for index, step in enumerate(self.positions):
-            epoch = step // self.per_epoch
-            if epoch > self.epoch:
-                self._send("epoch_end", epoch=self.epoch, rank=self.rank, size=self.size)
-                self._wants_more(False)
-            self.epoch = epoch
-            self.view += index == self.locked
-            self._event(index)
-            keys = {"steps_per_epoch": self.per_epoch, "total_steps": self.total}
-            members = {"rank": self.rank, "size": self.size, "view": self.view, "batch_size": 1}
-            self._send("step", struct.pack("<I", 0), step=step, epoch=epoch, deal=True, **keys, **members)
-            self._wants_more(True)
 
 
 def together(script, sync, size=2):

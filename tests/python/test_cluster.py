@@ -177,7 +177,7 @@ def test_fast_workers_take_over_the_samples_of_a_straggler(tmp_path, fields):
 @pytest.mark.long
 def test_averages_inside_the_loop_meet_while_the_shares_change(tmp_path):
     with ScriptCluster(3) as cluster:
-        arguments = ["--samples", 2400, "--epochs", 1, "--sleep", 0.02, "--slow-rank", 1, "--average-every", 5]
+        arguments = ["--samples", 2400, "--epochs", 1, "--sleep", 0.06, "--slow-rank", 1, "--average-every", 5]
         cluster.submit("job", witness(tmp_path, *arguments), 3)
         status = cluster.outcome("job")
     reasons = [event["reason"] for event in status["events"]]
