@@ -17,22 +17,22 @@ SCRIPT = ROOT / "tests/python/scripts/adapter_shares.py"
 Record = dict[str, list[Any]]
 
 
-def records(out: Path, case: str) -> list[Record]:
-    return [json.loads((out / f"{case}-{rank}.json").read_text()) for rank in range(2)]
+def record(out: Path, case: str, rank: int) -> Record:
+    return json.loads((out / f"{case}-{rank}.json").read_text())
 
 
-def under_ddp(out: Path, framework: str, cases: list[str]) -> dict[str, Record]:
+def under_ddp(out: Path, framework: str, cases: list[str], processes: int = 2) -> dict[str, Record]:
     out.mkdir()
-    command = [*TORCHRUN, "2", SCRIPT, out, framework, "ddp", *cases]
+    command = [*TORCHRUN, str(processes), SCRIPT, out, framework, "ddp", *cases]
     subprocess.run(command, check=True, timeout=600, env=dict(os.environ, GLOO_SOCKET_IFNAME="lo"))
-    return {case: records(out, case)[0] for case in cases}
+    return {case: record(out, case, 0) for case in cases}
 
 
 def in_job(out: Path, framework: str, cases: list[str], **fields: Any) -> dict[str, list[Record]]:
-    """Returns the records of the fast and of the slow worker."""
+    """Returns the records of the fast and of the slow worker's first process."""
     result, _ = local_run(2, [sys.executable, SCRIPT, out, framework, "job", *cases], seconds=300, **fields)
     assert result["warnings"] == []
-    return {case: records(out, case) for case in cases}
+    return {case: [record(out, case, rank) for rank in (0, fields.get("script__processes", 1))] for case in cases}
 
 
 def assert_like_ddp(out: Path, framework: str, cases: list[str], has_shares: bool) -> None:
@@ -69,7 +69,8 @@ def test_shares_give_ddps_model_steps_and_logs(tmp_path: Path, framework: str, c
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    ("framework", "cases"), [("lightning", ["gathers"]), ("accelerate", ["gathers", "by-hand", "plain,counts"])]
+    ("framework", "cases"),
+    [("lightning", ["gathers,short"]), ("accelerate", ["gathers,short", "by-hand,short", "plain,counts,short"])],
 )
 def test_a_script_that_relies_on_equal_batches_keeps_them(tmp_path: Path, framework: str, cases: list[str]) -> None:
     assert_like_ddp(tmp_path, framework, cases, has_shares=False)
@@ -86,10 +87,10 @@ def test_a_loop_that_cannot_accumulate_gets_smaller_batches(tmp_path: Path, fram
 
 @pytest.mark.long
 @pytest.mark.parametrize("framework", FRAMEWORKS)
-def test_gossip_with_shares_takes_ddps_steps(tmp_path: Path, framework: str) -> None:
+def test_gossiping_groups_with_shares_take_ddps_steps(tmp_path: Path, framework: str) -> None:
     case = "mean,accumulate"
-    expected = under_ddp(tmp_path / "ddp", framework, [case])[case]
-    fast, slow = in_job(tmp_path, framework, [case])[case]
+    expected = under_ddp(tmp_path / "ddp", framework, [case], processes=4)[case]
+    fast, slow = in_job(tmp_path, framework, [case], script__processes=2)[case]
     assert sum(fast["batches"]) > sum(slow["batches"])
     assert [fact[:2] for fact in fast["facts"]] == [fact[:2] for fact in expected["facts"]]
     assert fast["numbers"][:12] == pytest.approx(expected["numbers"][:12], abs=0.03)

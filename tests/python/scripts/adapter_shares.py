@@ -8,6 +8,7 @@ writes down its batches, and what must be as under DDP.
 import importlib
 import json
 import logging
+import os
 import sys
 import time
 import warnings
@@ -24,7 +25,7 @@ from gossipgrad._adapter.world import world
 OUT, FRAMEWORK, IS_JOB = Path(sys.argv[1]), sys.argv[2], sys.argv[3] == "job"
 if IS_JOB:
     importlib.import_module(f"gossipgrad.{FRAMEWORK}")
-EPOCHS, STEP_SAMPLES = 2, 8  # The samples are those of one process under DDP.
+STEP_SAMPLES = 8  # Of one process under DDP.
 sample_seconds = 0.008  # On the first worker.
 torch.manual_seed(0)
 X = torch.randn(16 * 14 + 8, 5, 4)  # An epoch ends with half a step.
@@ -37,6 +38,7 @@ class Case:
 
     def __init__(self, name: str) -> None:
         self.name, self.words = name, name.split(",")
+        self.epochs = 1 if "short" in self else 4
         self.batches: list[int] = []
         self.facts: list[Any] = []
         self.numbers: list[float] = []
@@ -63,7 +65,7 @@ def compute(samples: int) -> None:
     global sample_seconds
     if IS_JOB:
         sample_seconds = 0.002 if world.session.weights.share != 1 else sample_seconds
-        time.sleep(samples * sample_seconds * (5 if dist.get_rank() else 1))
+        time.sleep(samples * sample_seconds * (5 if world.worker_rank else 1))
 
 
 class Net(torch.nn.Linear):
@@ -102,7 +104,7 @@ def with_transformers(case: Case, net: Net) -> None:
 
     args = transformers.TrainingArguments(
         OUT / "run", use_cpu=True, disable_tqdm=True, report_to="none", optim="sgd", learning_rate=0.3, logging_steps=4,
-        num_train_epochs=EPOCHS, per_device_train_batch_size=case.batch_size, save_strategy="no",
+        num_train_epochs=case.epochs, per_device_train_batch_size=case.batch_size, save_strategy="no",
         gradient_accumulation_steps=case.accumulate, dataloader_drop_last="drop-last" in case,
         include_num_input_tokens_seen="all", ddp_find_unused_parameters=False,
     )  # fmt: skip
@@ -142,9 +144,10 @@ def with_lightning(case: Case, net: Net) -> None:
 
     module = Module()
     module.net, module.automatic_optimization = net, "manual" not in case
-    how = {"strategy": gossipgrad.lightning.Strategy()} if IS_JOB else {"strategy": "ddp", "devices": 2}
+    processes = int(os.environ.get("WORLD_SIZE", 1))
+    how = {"strategy": gossipgrad.lightning.Strategy()} if IS_JOB else {"strategy": "ddp", "devices": processes}
     trainer = pl.Trainer(
-        max_epochs=EPOCHS, accumulate_grad_batches=case.accumulate, val_check_interval=13, logger=False,
+        max_epochs=case.epochs, accumulate_grad_batches=case.accumulate, val_check_interval=13, logger=False,
         enable_checkpointing=False, enable_progress_bar=False, enable_model_summary=False, accelerator="cpu", **how,
     )  # fmt: skip
     trainer.fit(module, case.loader(), DataLoader(DATA[:8], 4))
@@ -158,9 +161,11 @@ def with_accelerate(case: Case, net: Net) -> None:
     accelerator = accelerate.Accelerator(cpu=True, **accumulation)
     accelerator.gradient_accumulation_steps = case.accumulate
     optimizer = torch.optim.SGD(net.parameters(), 0.3)
-    parts = net, optimizer, case.loader(), torch.optim.lr_scheduler.LinearLR(optimizer, 1, 0.1, 60)
+    parts = net, optimizer, case.loader(), torch.optim.lr_scheduler.LinearLR(optimizer, 1, 0.1, 30 * case.epochs)
     model, optimizer, loader, scheduler = (
-        gossipgrad.accelerate.prepare(accelerator, *parts, epochs=EPOCHS) if IS_JOB else accelerator.prepare(*parts)
+        gossipgrad.accelerate.prepare(accelerator, *parts, epochs=case.epochs)
+        if IS_JOB
+        else accelerator.prepare(*parts)
     )
     if "counts" in case:
         case.facts.append(["length", len(loader)])
@@ -174,7 +179,7 @@ def with_accelerate(case: Case, net: Net) -> None:
         optimizer.zero_grad()
 
     steps = 0
-    for _ in loader.epochs() if IS_JOB else range(EPOCHS):
+    for _ in loader.epochs() if IS_JOB else range(case.epochs):
         told, before = len(loader) if "length" in case else None, len(case.batches)
         for batch in loader:
             if "plain" in case or "by-hand" in case:
@@ -183,7 +188,7 @@ def with_accelerate(case: Case, net: Net) -> None:
                 with accelerator.accumulate(model):
                     train(batch)
             steps += accelerator.sync_gradients
-            assert len(accelerator.gather_for_metrics(batch["x"])) <= 2 * case.batch_size
+            assert len(accelerator.gather_for_metrics(batch["x"])) <= accelerator.num_processes * case.batch_size
         assert len(case.batches) - before == len(loader) == (told or len(loader))
         case.facts.append(["end", steps, round(scheduler.get_last_lr()[0], 2)])
     global end
