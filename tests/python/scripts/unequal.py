@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Fits a line on workers of unequal speed, and writes down each batch and the final weights.
 
-unequal.py OUT LOOP SPEEDS, where LOOP is one of `LOOPS` and SPEEDS has a number for each rank.
+unequal.py OUT accumulating|told_length|loses_a_worker|smaller_batches|own_data SPEED,...
 """
 
 import json
@@ -17,7 +17,6 @@ import gossipgrad
 
 SAMPLES, GLOBAL_BATCH, EPOCHS = 600, 24, 2
 SECONDS_PER_SAMPLE = 0.008
-LOOPS = ("accumulating", "told_length", "smaller_batches", "own_data", "loses_a_worker")
 
 
 def make():
@@ -50,7 +49,8 @@ def main(out, loop, speeds):
             update()
     else:
         sizes = {"batch_size": 5 if speed == 1 else 3, "global_batch": GLOBAL_BATCH}
-        loader = job.loader(data, epochs=EPOCHS, shuffle=False, **({"batch_size": 8} if loop == "smaller_batches" else sizes))
+        sizes = {"batch_size": 8} if loop == "smaller_batches" else sizes
+        loader = job.loader(data, epochs=EPOCHS, shuffle=False, **sizes)
         for epoch in job.epochs():
             length = len(loader) if loop in ("told_length", "loses_a_worker") else None
             for batch in loader:
