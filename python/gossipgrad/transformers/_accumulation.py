@@ -58,7 +58,7 @@ class EpochBatches(int):
     __hash__ = int.__hash__
 
     def __eq__(self, _: object) -> bool:
-        return self.trainer.is_before_last_item
+        return bool(self.trainer.is_before_last_item)
 
 
 class Accumulation:
