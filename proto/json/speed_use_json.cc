@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "proto/json/speed_use_json.h"
 
-#include <format>
+#include <cmath>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "proto/json/values.h"
 
 namespace gg {
@@ -11,8 +12,8 @@ namespace gg {
 std::string HeldBackBy(const gossipgrad::v1::SpeedUse& use) {
   constexpr double kNotableLoss = 0.05;  // Equal machines lose less than this to noise.
   if (use.limits().empty() || !(use.limits(0).lost_ratio() >= kNotableLoss)) return "";
-  return std::format("{:.0f}% is lost because {}", 100 * use.limits(0).lost_ratio(),
-                     use.limits(0).message());
+  return absl::StrCat(std::lround(100 * use.limits(0).lost_ratio()), "% is lost because ",
+                      use.limits(0).message());
 }
 
 nlohmann::ordered_json SpeedUseToJson(const gossipgrad::v1::SpeedUse& use) {
