@@ -84,7 +84,7 @@ class Job:
 
     @property
     def batches_in_step(self) -> int:
-        """The batches that this process trains in the present step. A faster machine has more. Divide the loss by it."""
+        """The batches of this process in the present step. A faster machine has more. Divide the loss by it."""
         return self._micro_batches if self._loader is None else self._loader.batches_in_step
 
     @property

@@ -271,7 +271,7 @@ class World:
         """
         parts = self.collect(name, own / self._group.size, is_statistic=True)
         total, weight = torch.stack([part.to(own.device) for part in parts]).sum(0)
-        return total / weight.clamp_min(torch.finfo().tiny)
+        return torch.div(total, weight.clamp_min(torch.finfo().tiny))
 
     def _of_group(self, value: Any) -> list[Any]:
         if self._group.size == 1:
