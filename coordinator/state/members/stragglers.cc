@@ -23,6 +23,8 @@ constexpr int kPatienceSteps = 5;
 constexpr absl::Duration kMinNamedTime = absl::Seconds(5);
 // Of the factor: who has been called slow is not so any more below this.
 constexpr double kRecovered = 0.8;
+// A member with this slowness is slow in every step, and has not just frozen once.
+constexpr double kStillSlow = 1.5;
 
 struct Slowness {
   std::string cause;               // data | compute | network; "" = it is not slow
@@ -134,7 +136,7 @@ Slowness Measure(const Job& job, Rank rank, const SortedPaces& all) {
 // A smaller share may be all that the member needs. It does not help against a freeze.
 bool AwaitsSmallerShare(const Job& job, const JobMember& member, const Slowness& lately) {
   const SharingReport& sharing = member.progress.sharing;
-  return !lately.cause.empty() && SharesBySpeed(job) && sharing.batch > 0 &&
+  return lately.factor >= kStillSlow && SharesBySpeed(job) && sharing.batch > 0 &&
          sharing.samples > LeastSamples(sharing.rule(), sharing.batch) &&
          LastFreeze(member.pace) == 0;
 }

@@ -48,7 +48,8 @@ SizedStep RecentStep(const MemberPace& pace) {
   for (const StepTotals& report : pace.reports | std::views::reverse | std::views::take(count))
     speeds.push_back(report.samples / report.own_seconds);
   const double samples = pace.reports.back().step_samples();
-  return {samples, samples / UpperMedian(std::move(speeds))};
+  const auto [slowest, fastest] = std::ranges::minmax(speeds);
+  return {samples, samples / UpperMedian(std::move(speeds)), samples / fastest, samples / slowest};
 }
 
 // What the member has lost at its former size says nothing about the new one.
@@ -160,13 +161,15 @@ double StallIn(const MemberPace& pace, size_t report) {
   return lost >= kStallSeconds && reports[report].own_step() >= kStallFactor * around ? lost : 0;
 }
 
-double FixedSamples(const MemberPace& pace) {
+double FixedSamples(const MemberPace& pace, double caution) {
   const auto [small, large] =
       std::ranges::minmax(pace.speed.before, pace.speed.after, {}, &SizedStep::samples);
   const SizedStep now = RecentStep(pace);
   if (small.samples == 0 || now.samples == 0) return 0;
-  const double slope = (large.seconds - small.seconds) / (large.samples - small.samples);
-  const double part = std::clamp(1 - slope * large.samples / large.seconds, 0.0, kMaxFixedPart);
+  const double longer = std::lerp(large.seconds, large.longest, caution);
+  const double shorter = std::lerp(small.seconds, small.shortest, caution);
+  const double slope = (longer - shorter) / (large.samples - small.samples);
+  const double part = std::clamp(1 - slope * large.samples / longer, 0.0, kMaxFixedPart);
   const double fixed = large.samples * part / (1 - part);
   const SizedStep& then = pace.speed.after;
   const double expected = then.seconds * (now.samples + fixed) / (then.samples + fixed);

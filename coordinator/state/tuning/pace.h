@@ -34,8 +34,9 @@ struct StepTotals {
 
 // A member's own seconds for a step of some size.
 struct SizedStep {
-  double samples = 0;  // 0 = not known
-  double seconds = 0;
+  double samples = 0;                // 0 = not known
+  double seconds = 0;                // The median of a few reports,
+  double shortest = 0, longest = 0;  // and their range.
   friend bool operator==(const SizedStep&, const SizedStep&) = default;
 };
 
@@ -99,8 +100,9 @@ double LastFreeze(const MemberPace& pace);
 double StallIn(const MemberPace& pace, size_t report);
 
 // The part of the member's step that does not shrink with its samples, expressed in samples. It is
-// 0 until two sizes were measured, and again once the member's speed has changed.
-double FixedSamples(const MemberPace& pace);
+// 0 until two sizes were measured, and again once the member's speed has changed. With a `caution`
+// of 0 it follows from the medians of the reports, and with 1 it is the least that they allow.
+double FixedSamples(const MemberPace& pace, double caution);
 
 }  // namespace gg
 

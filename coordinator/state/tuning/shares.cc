@@ -19,7 +19,10 @@ namespace {
 constexpr double kMinGain = 0.05;
 constexpr double kNegligibleGain = 0.025;
 // One member of many gains the job little. It still gets a share that is so many times as large.
-constexpr double kIdleFactor = 1.25;
+constexpr double kIdleFactor = 1.25, kProvenIdleFactor = 1.1;
+// Beside equal shares, a former speed counts if it differs by so much. Own times include the waits
+// for a core, so a job that has never had shares needs more.
+constexpr double kFormerSpeedFactor = 1.25, kFirstFormerSpeedFactor = 2;
 // Speeds count as equal within so many standard errors, once those are small.
 constexpr double kEqualErrors = 2, kMaxErrorOfEqualSpeeds = 0.025;
 
@@ -52,7 +55,7 @@ bool UsesIdleMember(const StepTimes& times, const Division& present, const Divis
   const double sum = SumOf(shares), present_sum = SumOf(present.shares);
   for (size_t rank = 0; rank < shares.size(); ++rank) {
     const auto is_idle = [&](const ProvenTimes& proven) {
-      return proven.model.members[rank].seconds < proven.common_seconds;
+      return kProvenIdleFactor * proven.model.members[rank].seconds < proven.common_seconds;
     };
     if (best.samples[rank] > present.samples[rank] &&
         PartOf(shares, rank, sum) >= kIdleFactor * PartOf(present.shares, rank, present_sum) &&
@@ -63,10 +66,12 @@ bool UsesIdleMember(const StepTimes& times, const Division& present, const Divis
 }
 
 // The slowest of many estimates is always a little slow, so each is first moved towards the median.
-bool AreEqualSharesAsFast(StepModel model, const Division& equal) {
+// A fixed part makes a member with a small share look slow, so it counts in full.
+bool AreEqualSharesAsFast(const Job& job, StepModel model, const Division& equal) {
   std::vector<double> seconds;
   for (size_t rank = 0; rank < model.members.size(); ++rank) {
     if (model.members[rank].error > kMaxErrorOfEqualSpeeds) return false;
+    model.members[rank].fixed_samples = FixedSamples(job.members[rank].pace, /*caution=*/0);
     seconds.push_back(model.members[rank].SecondsFor(equal.samples[rank]));
   }
   const double median = UpperMedian(seconds);
@@ -121,12 +126,13 @@ ExchangeTuning CarriedTuning(const Job& job, const std::vector<const WorkerInfo*
   if (staying.empty()) return tuning;
   const double median = UpperMedian(std::move(staying));
   const double share_per_speed = SharesBySpeed(job) ? UpperMedian(std::move(shares_per_speed)) : 0;
+  const double factor = job.watch.has_shared ? kFormerSpeedFactor : kFirstFormerSpeedFactor;
   const std::map<absl::string_view, double> former = FormerSpeeds(job);
   for (size_t rank = 0; rank < shares.size(); ++rank) {
     if (shares[rank] > 0) continue;
     const auto speed = former.find(members[rank]->worker_id);
     const double share = speed == former.end() ? 0 : speed->second * share_per_speed;
-    const bool is_near = std::max(share, median) < kIdleFactor * std::min(share, median);
+    const bool is_near = std::max(share, median) < factor * std::min(share, median);
     shares[rank] = share == 0 || (is_near && before.empty()) ? median : share;
   }
   if (std::ranges::min(shares) < std::ranges::max(shares)) tuning.shares = SharesOf(shares);
@@ -143,8 +149,8 @@ std::optional<ShareChange> BetterShares(const Job& job, const StepTimes& times) 
   Division best = BestDivision(model);
   const bool pays = (best.GainOver(present) >= kMinGain && IsGainProven(job, times)) ||
                     UsesIdleMember(times, present, best);
-  if (has_shares &&
-      ((pays && best.GainOver(equal) < kNegligibleGain) || AreEqualSharesAsFast(model, equal))) {
+  if (has_shares && ((pays && best.GainOver(equal) < kNegligibleGain) ||
+                     AreEqualSharesAsFast(job, model, equal))) {
     best = equal;
   } else if (!pays) {
     return std::nullopt;

@@ -21,17 +21,20 @@ constexpr double kStepForMinSeconds = 0.1;
 // last reports, of which the largest tenth may be outliers.
 constexpr size_t kNoiseReports = 32;
 constexpr double kNoiseQuantile = 0.9, kQuantileOverSigma = 2.33;
-constexpr size_t kMinOwnDifferences = 10;  // for a member to count as noisier than the others
+constexpr size_t kMinOwnDifferences = 21;  // for a member to count as noisier than the others
 // Few differences say little, so this noise counts as so many more.
 constexpr double kAssumedNoise = 0.2, kAssumedDifferences = 4;
 constexpr double kErrorOfMedian = 1.25;  // against that of a mean
 // A job tests millions of times, and none of those may be fooled.
 constexpr double kStandardErrors = 5;
 
+// Too large a fixed part would make the shares swing. Too small a one only takes another change.
+constexpr double kFixedPartCaution = 0.7;
+
 // Waiting for a core does not count, because a scheduler can favour some of equal workers for long.
 // It does if it slows a member so many times as much as the others.
 constexpr double kMaxContention = 3;
-constexpr size_t kRecentReports = 8;  // for the contention and the waiting
+constexpr size_t kRecentReports = 32;  // for the contention and the waiting
 // The exchange limits the step if it takes this part of it, and even the slowest member waits.
 constexpr double kBoundExchangePart = 0.7, kBoundWaitPart = 0.1;
 
@@ -123,14 +126,17 @@ double StandardError(double noise, size_t reports) {
   return kErrorOfMedian * noise / std::sqrt(static_cast<double>(reports));
 }
 
-// The interval holds for log-normal noise, and by the sign test for noise of any other shape.
-Interval IntervalOf(const std::vector<double>& times, size_t reports, double noise) {
+// The interval holds for log-normal noise, and by the sign test for noise of any other shape. The
+// latter ignores at least `min_outliers` reports at each end.
+Interval IntervalOf(const std::vector<double>& times, size_t reports, double noise,
+                    double min_outliers = 0) {
   std::vector<double> sorted(std::from_range, times | std::views::take(reports));
   std::ranges::sort(sorted);
   const auto count = static_cast<double>(reports);
   const auto outliers =
-      static_cast<size_t>(std::max(0.0, (count - kStandardErrors * std::sqrt(count)) / 2));
-  const double median = std::sqrt(sorted[(reports - 1) / 2] * sorted[reports / 2]);
+      static_cast<size_t>(std::max(min_outliers, (count - kStandardErrors * std::sqrt(count)) / 2));
+  // The mean of two middle reports could lie between an old speed and a new one.
+  const double median = sorted[(reports - 1) / 2];
   const double margin = std::exp(kStandardErrors * StandardError(noise, reports));
   return {std::min(sorted[outliers], median / margin), median,
           std::max(sorted[reports - 1 - outliers], median * margin)};
@@ -146,7 +152,8 @@ void Estimate(const Series& series, MemberStep* step) {
   double low = 0, high = HUGE_VAL;
   for (int doublings = 0;; ++doublings) {
     const size_t reports = ReportsIn(series, doublings);
-    const Interval interval = IntervalOf(series.times, reports, series.noise);
+    // The oldest report may be partly from before a change.
+    const Interval interval = IntervalOf(series.times, reports, series.noise, /*min_outliers=*/1);
     if (interval.median < low || interval.median > high) return;
     step->seconds = interval.median;
     step->error = StandardError(series.noise, reports);
@@ -224,7 +231,7 @@ std::optional<StepTimes> MeasureStepTimes(const Job& job, const std::optional<Li
     all.push_back(*std::move(series));
     model.members.push_back({.batch = sharing.batch,
                              .samples = member.pace.reports.back().step_samples(),
-                             .fixed_samples = FixedSamples(member.pace)});
+                             .fixed_samples = FixedSamples(member.pace, kFixedPartCaution)});
   }
   MeasureNoise(&all);
   for (size_t rank = 0; rank < all.size(); ++rank) Estimate(all[rank], &model.members[rank]);

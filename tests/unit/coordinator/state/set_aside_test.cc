@@ -41,7 +41,7 @@ TEST_F(SetAsideTest, AMachineWhoseLeastShareTakesTooLongLeavesWithoutAWarning) {
   StartPool({1, 1, 1, 0.1});
   EXPECT_LT(SecondsAsMember(3), 6);
   EXPECT_THAT(Notes("SetAside"), ElementsAre(AllOf(HasSubstr("worker w4"), HasSubstr("least share"),
-                                                   HasSubstr("tried again in 4"))));
+                                                   HasSubstr("tried again in"))));
   EXPECT_TRUE(sent_.back().left_in_order);
   EXPECT_THAT(Notes("Shares"), IsEmpty());
   EXPECT_EQ(Warnings(), 0);

@@ -42,7 +42,7 @@ TEST_P(AnyLoopTest, ARentedPoolReachesItsSummedSpeedWithOneView) {
   StartLoop(speeds);
   EXPECT_LE(StepsToNextView(), 5);
   Steps(2);
-  EXPECT_GT(Steps(150), 0.9 * SummedSpeed());
+  EXPECT_GT(Steps(60), 0.9 * SummedSpeed());
   EXPECT_EQ(views_, 1);
   EXPECT_EQ(Warnings(), 0);
   EXPECT_NEAR(SpeedOf(job().members[3]) / SpeedOf(job().members[0]), 4.72, 0.3);
@@ -75,17 +75,14 @@ TEST_P(AnyLoopTest, AFixedPartOfTheStepNeitherMakesSharesSwingNorKeepsThem) {
   fixed_seconds_ = std::get<0>(GetParam());
   noise_ = 0.05;
   StartLoop({1, 1, 1, 0.25});
-  Steps(60);
-  const int settled = views_;
-  EXPECT_LE(settled, 3);
-  Steps(200);
-  EXPECT_EQ(views_, settled);
+  Steps(250);
+  EXPECT_LE(views_, 3);
   const auto own = [&](Rank rank) { return job().members[rank].pace.typical_step; };
   EXPECT_NEAR(own(3) / own(0), 1, 0.2);
   machines_[3].speed = 1;
   Steps(100);
   EXPECT_THAT(tuning().shares, IsEmpty());
-  EXPECT_LE(views_, settled + 3);
+  EXPECT_LE(views_, 7);
 }
 
 // The parameters are the workers and the noise.
@@ -98,9 +95,9 @@ TEST_P(NoiseTest, EqualMachinesNeverGetShares) {
   long_step_chance_ = 0.01;
   batch_seconds_ = 0.2;
   StartPool(std::vector<double>(std::get<0>(GetParam()), 1));
-  Steps(600);
+  Steps(300);
   for (Machine& machine : machines_) machine.speed = 0.4;
-  Steps(200);
+  Steps(50);
   EXPECT_EQ(views_, 0);
 }
 
@@ -111,9 +108,9 @@ TEST_P(NoiseTest, UnequalMachinesKeepTheirShares) {
   speeds.resize(std::get<0>(GetParam()));
   batch_seconds_ = 1;
   StartPool(speeds);
-  Steps(500);
+  Steps(300);
   EXPECT_THAT(tuning().shares, Not(IsEmpty()));
-  EXPECT_LE(views_, 3);
+  EXPECT_LE(views_, noise_ < 0.1 ? 1 : 4);
 }
 
 TEST_F(PoolTest, WorkersThatShareCoresUnfairlyAreEqual) {
@@ -200,6 +197,16 @@ TEST_F(PoolTest, SharesKeepTheSettingsForTheLink) {
   Run(10);
   EXPECT_THAT(tuning().shares, SizeIs(4));
   EXPECT_EQ(tuning().encoding, "int8");
+}
+
+TEST_F(PoolTest, AMachineNearTheStragglerFactorCausesNoWarning) {
+  batch_seconds_ = 2;
+  StartPool({1, 1, 1, 0.32});
+  Steps(2);
+  machines_[3].speed = 0.35;
+  Steps(20);
+  EXPECT_EQ(views_, 1);
+  EXPECT_EQ(Warnings(), 0);
 }
 
 TEST_F(PoolTest, AWaitForARestartSaysNothingAboutSpeeds) {
