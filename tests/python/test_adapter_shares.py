@@ -50,7 +50,7 @@ def assert_like_ddp(out: Path, framework: str, cases: list[str], has_shares: boo
 @pytest.mark.parametrize(
     ("framework", "cases"),
     [
-        ("transformers", ["tokens", "mean,accumulate"]),
+        ("transformers", ["tokens,auxiliary", "mean,accumulate"]),
         ("lightning", ["mean", "sum,accumulate"]),
         ("accelerate", ["mean,length", "sum,accumulate"]),
         pytest.param(

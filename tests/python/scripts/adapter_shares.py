@@ -85,8 +85,9 @@ class Net(torch.nn.Linear):
         if "gathers" in self.case:
             dist.all_reduce(center := logits.detach().mean())
             return {"loss": losses.mean() + (logits - center).square().mean()}
-        if "tokens" in self.case:  # With an auxiliary mean, as a mixture of experts has.
-            return {"loss": losses.sum() / counts["num_items_in_batch"] + 0.1 * logits.square().mean()}
+        if "tokens" in self.case:
+            auxiliary = 0.1 * logits.square().mean() if "auxiliary" in self.case else 0  # As of a mixture of experts.
+            return {"loss": losses.sum() / counts["num_items_in_batch"] + auxiliary}
         return {"loss": (losses / 6).square().sum() if "sum" in self.case else losses.mean()}
 
 
