@@ -116,7 +116,7 @@ class Calls:
         return {}
 
     def _attach(self, keys: Message, descriptor: int) -> list[int]:
-        if self.slots or self.signs:  # Beside a straggler, the fresh partners were attached just before.
+        if self.slots or self.signs:
             self.detach()
         replica = self._state.replica
         contents, momentum = keys.get("contents", ()), self._state.momentum
