@@ -32,7 +32,7 @@ constexpr int kMaxGroups = 8;
 // A member that keeps up its heartbeats may just have a few long steps, so its stalls are judged
 // over a longer time. Their count must exceed the others' by so many standard deviations too.
 constexpr int kMinStalls = 5;
-constexpr double kStallDeviations = 5;
+constexpr double kStallDeviations = 8;
 constexpr size_t kMinStallReports = 32;
 constexpr double kMinStallSeconds = 20;
 
@@ -160,17 +160,18 @@ std::optional<Hindrance> FindStalling(const Job& job, Rank rank, bool is_silent)
                                 member.pace.reports.size() >= kMinStallReports;
   if (!recurs) return std::nullopt;
   // Stalls that the others have too would stay.
-  std::vector<double> others, counts;
+  std::vector<double> others;
+  double usual = 0;  // their mean count
   auto all_samples = static_cast<double>(member.progress.sharing.samples);
   for (const Rank other : Remaining(job, rank)) {
     const Stalls theirs = LastStalls(job.members[other].pace, stalls.seconds, kAll);
     others.push_back(theirs.lost_seconds);
-    counts.push_back(theirs.count);
+    usual += theirs.count / static_cast<double>(CountRemaining(job, rank));
     all_samples += static_cast<double>(job.members[other].progress.sharing.samples);
   }
-  const double usual = UpperMedian(std::move(counts));
-  if (all_samples == 0 || stalls.count <= usual + kStallDeviations * std::sqrt(usual))
-    return std::nullopt;
+  const bool stands_out =
+      is_silent ? stalls.count > usual : stalls.count > usual + kStallDeviations * std::sqrt(usual);
+  if (all_samples == 0 || !stands_out) return std::nullopt;
   const double lost = (stalls.lost_seconds - UpperMedian(std::move(others))) / stalls.seconds;
   const double part = static_cast<double>(member.progress.sharing.samples) / all_samples;
   const double gain = (1 - part) / (1 - lost) - 1;

@@ -26,8 +26,10 @@ constexpr double kMaxJump = 2;
 
 constexpr size_t kMinReports = 3;
 constexpr size_t kSpeedReports = 5;  // Their median is the member's speed.
-// Steps of sizes that differ by less are compared by their time for each sample.
-constexpr double kOtherSizeFactor = 1.3;
+// Steps of sizes that differ by less are compared by their time for each sample. Beyond it, a fixed
+// part would look like another speed.
+constexpr double kOtherSizeFactor = 1.08;
+constexpr double kFixedPartSizeFactor = 1.3;  // Sizes must differ by so much to show that part.
 // A member whose steps take so many times as long or as short has another speed.
 constexpr double kOtherSpeedFactor = 1.5;
 constexpr double kMaxFixedPart = 0.98;
@@ -74,7 +76,7 @@ void MeasureSpeed(MemberPace* pace) {
   // Later reports may be about another speed.
   if (pace->reports_at_size >= kMinReports && pace->reports_at_size <= kSpeedReports &&
       pace->former_size.samples > 0 &&
-      !AreWithin(kOtherSizeFactor, pace->former_size.samples, step.samples)) {
+      !AreWithin(kFixedPartSizeFactor, pace->former_size.samples, step.samples)) {
     pace->speed.before = pace->former_size;
     pace->speed.after = step;
   }

@@ -54,7 +54,7 @@ struct MemberPace {
   absl::Time measured_at = absl::InfinitePast();
   double typical_step = 0;  // own seconds, smoothed; 0 = not known
   MemberSpeed speed;
-  // The reports since the last large change of its samples, and the step before that change.
+  // The reports since its samples last changed by more than a little, and the step before that change.
   size_t reports_at_size = 0;
   SizedStep former_size;
   // Own time beyond the straggler limit, the steps since it was 0, and when it last was notable.
