@@ -211,6 +211,9 @@ absl::Duration RestOf(const Job& job, const JobMember& member, absl::Time now) {
 std::optional<Hindrance> FindTooSlow(const Job& job, const StepTimes& times) {
   if (std::ranges::none_of(times.proven, &ProvenTimes::has_difference) || !MaySetAside(job))
     return std::nullopt;
+  // The others' loops would grow beyond the lengths that they rely on.
+  const auto is_held = [](const JobMember& each) { return each.progress.sharing.held_until > 0; };
+  if (std::ranges::any_of(job.members, is_held)) return std::nullopt;
   const StepModel& model = times.estimate;
   Hindrance found = SlowestGroup(job, model);
   if (found.ranks.empty()) return std::nullopt;

@@ -49,6 +49,14 @@ TEST_F(SetAsideTest, AMachineWhoseLeastShareTakesTooLongLeavesWithoutAWarning) {
   EXPECT_THAT(state_.workers.at("w4").failed_jobs, IsEmpty());
 }
 
+TEST_F(SetAsideTest, NobodyLeavesALoopWhoseLengthTheScriptReliesOn) {
+  batch_ = 4;
+  loop_steps_ = 1000;
+  StartPool({1, 1, 1, 0.1});
+  Run(60);
+  EXPECT_THAT(Notes("SetAside"), IsEmpty());
+}
+
 TEST_F(SetAsideTest, AMachineWhoseTimeDoesNotFallLeavesAfterOneChangeOfShares) {
   batch_seconds_ = 0.02;
   StartPool({1, 1, 1, 1});
