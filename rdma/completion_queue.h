@@ -23,8 +23,8 @@
 #include "rdma/completion.h"
 #include "rdma/context.h"
 
-struct ibv_comp_channel;
-struct ibv_cq;
+struct ibv_comp_channel;  // NOLINT(readability-identifier-naming): the library's name
+struct ibv_cq;            // NOLINT(readability-identifier-naming): the library's name
 
 namespace gg::rdma {
 

@@ -16,8 +16,8 @@
 #include "absl/status/statusor.h"
 #include "rdma/devices.h"
 
-struct ibv_context;
-struct ibv_pd;
+struct ibv_context;  // NOLINT(readability-identifier-naming): the library's name
+struct ibv_pd;       // NOLINT(readability-identifier-naming): the library's name
 
 namespace gg::rdma {
 

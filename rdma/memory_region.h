@@ -14,7 +14,7 @@
 #include "absl/types/span.h"
 #include "rdma/context.h"
 
-struct ibv_mr;
+struct ibv_mr;  // NOLINT(readability-identifier-naming): the library's name
 
 namespace gg::rdma {
 

@@ -24,7 +24,7 @@
 #include "rdma/memory_region.h"
 #include "rdma/port_choice.h"
 
-struct ibv_qp;
+struct ibv_qp;  // NOLINT(readability-identifier-naming): the library's name
 
 namespace gg::rdma {
 

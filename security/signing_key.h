@@ -13,7 +13,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 
-struct evp_pkey_st;
+struct evp_pkey_st;  // NOLINT(readability-identifier-naming): the library's name
 
 namespace gg {
 
