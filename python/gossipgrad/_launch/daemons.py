@@ -52,7 +52,7 @@ class Daemons:
 
     Attributes:
         cluster: How this rank reaches the coordinator. Set it to use one that runs already.
-        page: The HOST:PORT of the live page, on the rank that has started the coordinator.
+        has_coordinator: Whether this rank has started the coordinator.
         worker: This rank's gg-worker, once it is started.
     """
 
@@ -62,14 +62,10 @@ class Daemons:
         Other daemons log to the terminal, and their coordinator stays until its last worker has gone.
         """
         self.cluster = Cluster("", "")
-        self.page = ""
+        self.has_coordinator = False
         self.worker: Process | None = None
         self._in_background = in_background
         self._supervisor: Supervisor | None = None
-
-    @property
-    def has_coordinator(self) -> bool:
-        return bool(self.page)
 
     def start_cluster(self, group: Group, ip: str, source: Certs, has_worker: bool = True) -> None:
         """Provides the certificates, and starts a coordinator at rank 0's `ip`.
@@ -185,7 +181,7 @@ class Daemons:
         if not self._in_background:
             client = [programs.program("ggctl"), *self.cluster.client_flags()]
             supervisor.outlive_workers([*client, "get", "workers", "-o", "json"])
-        self.page = addresses["http"]
+        self.has_coordinator = True
 
     def _wait_for_addresses(self, supervisor: Supervisor, port_file: Path) -> dict[str, str]:
         for _ in polls(PROGRAM_SECONDS):

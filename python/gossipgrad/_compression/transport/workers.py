@@ -137,12 +137,12 @@ class Workers:
             self.stop_daemons(is_clean=False)
             if route == "tls":
                 raise LaunchError(f"{ROUTE_VARIABLE}=tls, but the workers cannot relay: {error}") from None
-            return self._fall_back(str(error)) if relays else say(f"running without the live page: {error}")
+            return self._fall_back(str(error)) if relays else say(f"running without `ggctl top`: {error}")
         if relays and not is_asked:
             say(f"sending through the workers, since a round trip takes {1000 * round_trip:.0f} ms")
         if self._daemons.has_coordinator:
             top = shlex.join(["ggctl", *self._daemons.cluster.client_flags(), "top"])
-            say(f"watch it at http://{self._daemons.page}, or: {top}")
+            say(f"watch it with: {top}")
 
     def _fall_back(self, reason: str) -> None:
         text = f"sending through torch, without TLS: {reason}"
