@@ -26,3 +26,29 @@ def register_first_post_hook(optimizer: Any, hook: Callable[..., Any]) -> None:
     """Registers a hook that runs after each update, before those of the script."""
     handle = optimizer.register_step_post_hook(eager(hook))
     handle.hooks_dict_ref().move_to_end(handle.id, last=False)
+
+
+def after_gradients(
+    args: tuple[Any, ...],
+    kwargs: dict[str, Any],
+    action: Callable[[], None],
+    before_closure: Callable[[], None] = lambda: None,
+) -> tuple[tuple[Any, ...], dict[str, Any]] | None:
+    """Runs `action` once the gradients of a step exist: at once, or after each call of the step's closure.
+
+    Call it from a pre-hook of optimizer.step() with that hook's arguments, and return its result.
+    """
+    closure = next(iter(args[1:]), kwargs.get("closure"))
+    if not callable(closure):
+        action()
+        return None
+
+    def compute_and_act() -> Any:
+        before_closure()
+        loss = closure()
+        action()
+        return loss
+
+    if args[1:]:
+        return (args[0], compute_and_act, *args[2:]), kwargs
+    return args, {**kwargs, "closure": compute_and_act}

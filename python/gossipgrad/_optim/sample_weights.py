@@ -11,14 +11,14 @@ import functools
 import math
 import statistics
 import threading
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 import torch
 from torch import Tensor
 
 from .._base.dtensor import shard
-from .hooks import eager, register_first_post_hook
+from .hooks import after_gradients, eager, register_first_post_hook
 from .loss_scaling import LossScaling, Scaling, Sizes
 
 _thread = threading.local()  # Its `weights` are those of the step that it trains, if any.
@@ -161,20 +161,8 @@ class SharedUpdate:
         self._restore()  # The last step may have raised.
         if self._weights.share == 1 and self._weights.given_factor == 1:
             return None
-        closure: Callable[[], Any] | None = next(iter(args[1:]), kwargs.get("closure"))
-        if not callable(closure):
-            self._weigh(optimizer)
-            return None
-
-        def compute_and_weigh() -> Any:
-            self._restore()  # The closure may read the rates, and may run several times.
-            loss = closure()
-            self._weigh(optimizer)
-            return loss
-
-        if args[1:]:
-            return (args[0], compute_and_weigh, *args[2:]), kwargs
-        return args, {**kwargs, "closure": compute_and_weigh}
+        # A closure may read the rates, and may run several times.
+        return after_gradients(args, kwargs, lambda: self._weigh(optimizer), before_closure=self._restore)
 
     def _weigh(self, optimizer: Any) -> None:
         for group in optimizer.param_groups:

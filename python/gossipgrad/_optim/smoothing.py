@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import math
 from collections import deque
-from collections.abc import Callable
 from typing import Any
 
 import torch
@@ -17,7 +16,7 @@ import torch
 from .._base.dtensor import shard
 from .._base.errors import Warn
 from .adam_correction import NADAM_SMOOTHED_WORKERS, corrects
-from .hooks import eager
+from .hooks import after_gradients, eager
 from .momentum import Mixed
 from .rare_rows import LINEAR, rare_share
 
@@ -68,19 +67,14 @@ class Smoothing:
         # With `found_inf`, a GradScaler leaves it to the optimizer to skip gradients that are not finite.
         if self.workers == 1 or self._searches or hasattr(optimizer, "found_inf"):
             return None
-        closure: Callable[[], Any] | None = next(iter(args[1:]), kwargs.get("closure"))
-        if not callable(closure):
-            return self._smooth(optimizer)
         steps = self._steps
 
-        def smoothed() -> Any:
-            loss = closure()
+        def smooth_once() -> None:
             self._searches |= self._steps > steps  # a line search needs the gradient of its loss
             if not self._searches:
                 self._smooth(optimizer)
-            return loss
 
-        return ((args[0], smoothed, *args[2:]), kwargs) if args[1:] else (args, {**kwargs, "closure": smoothed})
+        return after_gradients(args, kwargs, smooth_once)
 
     @torch.no_grad()
     def _smooth(self, optimizer: Any) -> None:

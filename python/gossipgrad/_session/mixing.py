@@ -14,7 +14,7 @@ from typing import Any
 import torch
 
 from .._optim.held_back_mix import HeldBackMix, weights_of
-from .._optim.hooks import eager, register_first_post_hook
+from .._optim.hooks import after_gradients, eager, register_first_post_hook
 from .._optim.missed_updates import MissedUpdates
 from .._protocol.messages import Message, Request
 from .._replica.training_checks import Sample
@@ -102,19 +102,7 @@ class Mixing:
         self._depth += 1
         if self._depth > 1 or not self._is_fresh:
             return None
-        closure = next(iter(args[1:]), kwargs.get("closure"))
-        if not callable(closure):
-            self._prepare(optimizer)
-            return None
-
-        def compute_and_prepare() -> Any:
-            loss = closure()
-            self._prepare(optimizer)
-            return loss
-
-        if args[1:]:
-            return (args[0], compute_and_prepare, *args[2:]), kwargs
-        return args, {**kwargs, "closure": compute_and_prepare}
+        return after_gradients(args, kwargs, lambda: self._prepare(optimizer))
 
     def _prepare(self, optimizer: Any) -> None:
         if self._needs_moments:
