@@ -196,7 +196,7 @@ struct WorkersSpec {
   std::string transport = "auto";  // auto | rdma | grpc
   double start_timeout_seconds = 60;  // from assignment to all workers being prepared
   std::string lost = "continue";      // continue | fail: the job without one of its workers
-  int64_t min_left = 1;               // continue only: it fails when fewer are left
+  int64_t min_left = 1;               // continue only: it restarts or fails when fewer are left
   std::string stragglers = "report";  // report | evict: who is slow for long
   double straggler_factor = 3;        // times the median step of the others, > 1
   std::string partition =

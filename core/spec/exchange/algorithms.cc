@@ -15,6 +15,7 @@ std::vector<Algorithm> MakeAlgorithms() {
   const FieldUse collective = {{"encoding", "collective", "collective_seconds"}};
   const FieldUse pairwise = {
       {"encoding", "payload", "average_every", "norm_limit", "quarantine_after"}};
+  // Not for layerwise methods: new shares take a view, which would abort their open collectives.
   const FieldUse shares = {{"adaptive_deadline"}};
   const FieldUse graph = {{"graph_file"}, {{"schedule", "graph"}}};
   const FieldUse rotation = {{"rotate"}, {{"schedule", "random", kNot}}};
@@ -33,12 +34,12 @@ std::vector<Algorithm> MakeAlgorithms() {
       {.name = "allreduce", .maturity = kRecommended, .sends = kGradients, .may_code = true,
        .reads = {collective, shares}},
       {.name = "allreduce-layerwise", .maturity = kBaseline, .sends = kGradients, .layerwise = true,
-       .reads = {collective, shares, {{"bucket_bytes"}}},
+       .reads = {collective, {{"bucket_bytes"}}},
        .not_for_scripts =
            "it sends layers during back-propagation, and a script hands over all gradients at once",
        .scripts_use = "allreduce"},
       {.name = "reduce-scatter", .maturity = kBaseline, .sends = kGradients, .layerwise = true,
-       .shards_optimizer = true, .reads = {collective, shares, {{"bucket_bytes"}}},
+       .shards_optimizer = true, .reads = {collective, {{"bucket_bytes"}}},
        .not_for_scripts = "it updates slices of the weights, and optimizer.step() updates them all",
        .scripts_use = "allreduce"},
       {.name = "hybrid", .sends = kGradients, .layerwise = true, .splits_layers = true,

@@ -134,7 +134,8 @@ TEST(ExchangeUse, LocalSgdOverlapsOnlyFragments) {
 }
 
 TEST(ExchangeUse, SamplesGoBySpeedWhereWorkersWaitForEachOther) {
-  const std::vector<std::string> others = {"hybrid", "ad-psgd", "gosgd", "easgd", "none"};
+  const std::vector<std::string> others = {
+      "allreduce-layerwise", "reduce-scatter", "hybrid", "ad-psgd", "gosgd", "easgd", "none"};
   for (const absl::string_view algorithm : AlgorithmNames()) {
     EXPECT_EQ(MayShareBySpeed(With(algorithm, {})), !std::ranges::contains(others, algorithm))
         << algorithm;
