@@ -2,11 +2,10 @@
 #include "worker/train/common_stop.h"
 
 #include <algorithm>
-#include <limits>
+#include <sstream>
 #include <string>
 #include <utility>
 
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "worker/elastic/all_gather.h"
 #include "worker/transport/sub_group.h"
@@ -18,6 +17,9 @@ namespace {
 // A hold is waited for if it ends within either. The coordinator's order comes later than that.
 constexpr absl::Duration kMaxHoldTime = absl::Seconds(5);
 constexpr uint64_t kMaxHoldSteps = 4;
+// A member that is further behind than both would keep the others waiting, so it skips the steps.
+constexpr absl::Duration kMaxCatchUpTime = absl::Seconds(20);
+constexpr uint64_t kMaxCatchUpSteps = 8;
 
 }  // namespace
 
@@ -28,7 +30,7 @@ void CommonStop::Propose(std::vector<Rank> staying, bool changes_shares) {
   {
     MutexLock lock(&monitor_.mu);
     if (!std::exchange(is_proposed_, true)) {
-      const uint64_t own = std::max(begun_, changes_shares ? held_until_ : 0);
+      const Offer own = OwnOffer(changes_shares);
       thread_ =
           std::jthread([this, staying = std::move(staying), own](const std::stop_token& stop) {
             const uint64_t agreed = Agree(staying, own, stop);
@@ -52,23 +54,37 @@ bool CommonStop::is_proposed() const {
   return is_proposed_;
 }
 
+CommonStop::Offer CommonStop::OwnOffer(bool changes_shares) const {
+  // Returns the step that this member reaches in that time, or else with that many steps.
+  const auto reached = [this](absl::Duration time, uint64_t steps) {
+    const int64_t fitting = time / std::max(last_step_, absl::Microseconds(1));
+    return ended_ + std::max(steps, static_cast<uint64_t>(fitting));
+  };
+  if (begun_ == 0) return {};
+  if (ended_ == kNever) return {.least = begun_};
+  const bool awaits_hold = changes_shares && held_until_ <= reached(kMaxHoldTime, kMaxHoldSteps);
+  return {.least = std::max(begun_, awaits_hold ? held_until_ : 0),
+          .most = reached(kMaxCatchUpTime, kMaxCatchUpSteps)};
+}
+
 // Returns 0 if the members cannot agree.
-uint64_t CommonStop::Agree(std::vector<Rank> staying, uint64_t own, const std::stop_token& stop) {
+uint64_t CommonStop::Agree(std::vector<Rank> staying, Offer own, const std::stop_token& stop) {
   const auto members = SubGroup::Create(group_, std::move(staying), {});
   if (!members.ok()) return 0;
   const auto all = AllGather(
-      **members, RealClock(), trade_steps::kCommonStop, absl::StrCat(own), kTimeout,
+      **members, RealClock(), trade_steps::kCommonStop, absl::StrCat(own.least, " ", own.most),
+      kTimeout,
       [&stop] { return stop.stop_requested() ? absl::AbortedError("left") : absl::OkStatus(); });
   if (!all.ok()) return 0;
   for (const std::string& text : *all) {
-    uint64_t step = 0;
-    if (!absl::SimpleAtoi(text, &step)) return 0;
-    own = std::max(own, step);
+    Offer other;
+    if (!(std::istringstream(text) >> other.least >> other.most)) return 0;
+    own = {.least = std::max(own.least, other.least), .most = std::min(own.most, other.most)};
   }
-  return own;
+  return own.least <= own.most ? own.least : 0;
 }
 
-void CommonStop::BeginStep(uint64_t step) {
+void CommonStop::BeginStep(uint64_t step, uint64_t held_until) {
   {
     MutexLock lock(&monitor_.mu);
     RealClock().Await(
@@ -77,6 +93,7 @@ void CommonStop::BeginStep(uint64_t step) {
     if (is_proposed_) agreed_ = agreed_.value_or(0);
     ended_ = step;
     begun_ = step + 1;
+    held_until_ = held_until;
     begun_at_ = RealClock().Now();
   }
   LeaveIfDue();
@@ -86,10 +103,8 @@ void CommonStop::EndStep(uint64_t held_until) {
   {
     MutexLock lock(&monitor_.mu);
     ended_ = begun_;
-    const uint64_t steps = held_until - std::min(held_until, ended_);
-    const bool is_soon =
-        steps <= kMaxHoldSteps || (RealClock().Now() - begun_at_) * steps <= kMaxHoldTime;
-    held_until_ = is_soon ? held_until : 0;
+    held_until_ = held_until;
+    last_step_ = RealClock().Now() - begun_at_;
   }
   LeaveIfDue();
 }
@@ -97,7 +112,7 @@ void CommonStop::EndStep(uint64_t held_until) {
 void CommonStop::EndTraining() {
   {
     MutexLock lock(&monitor_.mu);
-    ended_ = std::numeric_limits<uint64_t>::max();
+    ended_ = kNever;
   }
   LeaveIfDue();
 }

@@ -2,13 +2,15 @@
 //
 // Makes the members that stay in a job leave its view after one and the same step, so that the next
 // view skips and repeats none. The order to leave finds them up to a few steps apart. They tell each
-// other where they are, and those that are behind take the steps that any other has begun.
+// other where they are, and those that are behind take the steps that any other has begun. If that
+// would take long, as for a member that alone has evaluated, each leaves where it is.
 // Thread-safety: Propose and is_proposed may be called from any thread; the rest is for the job thread.
 #ifndef GOSSIPGRAD_WORKER_TRAIN_COMMON_STOP_H_
 #define GOSSIPGRAD_WORKER_TRAIN_COMMON_STOP_H_
 
 #include <cstdint>
 #include <functional>
+#include <limits>
 #include <optional>
 #include <thread>
 #include <vector>
@@ -35,15 +37,24 @@ class CommonStop {
   void Propose(std::vector<Rank> staying, bool changes_shares);
   bool is_proposed() const;
 
-  // Blocks while the members agree, for kTimeout of silence at most.
-  void BeginStep(uint64_t step);
-  // `held_until` is as in Stepper::HeldUntil.
+  // Blocks while the members agree, for kTimeout of silence at most. In both calls, `held_until` is
+  // as in Stepper::HeldUntil.
+  void BeginStep(uint64_t step, uint64_t held_until);
   void EndStep(uint64_t held_until);
   // This member takes no more steps, wherever the others are.
   void EndTraining();
 
  private:
-  uint64_t Agree(std::vector<Rank> staying, uint64_t own, const std::stop_token& stop);
+  static constexpr uint64_t kNever = std::numeric_limits<uint64_t>::max();
+
+  // The range of the steps before which a member can leave.
+  struct Offer {
+    uint64_t least = 0;
+    uint64_t most = kNever;
+  };
+
+  Offer OwnOffer(bool changes_shares) const;  // With the lock held.
+  uint64_t Agree(std::vector<Rank> staying, Offer own, const std::stop_token& stop);
   void LeaveIfDue();
 
   PeerGroup& group_;
@@ -53,9 +64,10 @@ class CommonStop {
   // Each of these is the number of the step after the last one that it covers.
   uint64_t begun_ = 0;
   uint64_t ended_ = 0;
-  uint64_t held_until_ = 0;  // 0 unless that is soon
+  uint64_t held_until_ = 0;
   std::optional<uint64_t> agreed_;
   absl::Time begun_at_;
+  absl::Duration last_step_ = absl::InfiniteDuration();  // until one has ended
   bool is_proposed_ = false;
   std::jthread thread_;  // Last, so that it ends first.
 };

@@ -112,7 +112,8 @@ Trainer::Trainer(TrainerContext context, TrainingPlan plan)
   if (!resumed()) state_.standing.has_model = {true};
   // A replica that was trained apart keeps its origin until it has been merged.
   if (resumed() && !view_.standing->PartedAt().has_value()) state_.standing.from = {0};
-  if (view_.group != nullptr) common_stop_.emplace(*view_.group, [this] { LeaveView(); });
+  if (view_.group != nullptr && !view_.exchange.asynchronous)
+    common_stop_.emplace(*view_.group, [this] { LeaveView(); });
 }
 
 absl::Status Trainer::Build() {
@@ -342,7 +343,7 @@ absl::Duration Trainer::SilenceTimeout() const {
 Trainer::Exit Trainer::TrainEpoch(uint64_t begin, uint64_t end) {
   numbers_.GoOnAt(begin);
   for (uint64_t step = begin; step < end;) {
-    if (common_stop_.has_value()) common_stop_->BeginStep(step);
+    if (common_stop_.has_value()) common_stop_->BeginStep(step, stepper_->HeldUntil());
     GG_RETURN_IF_EXIT(Requested());
     GG_RETURN_IF_EXIT(WaitWhileCutOff());
     state_.standing.broken_off = view_.exchange.waits_for_all;  // until it is done

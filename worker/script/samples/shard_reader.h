@@ -39,7 +39,6 @@ class ShardReader {
   uint64_t step() const { return step_; }
   uint64_t next() const { return step_ + 1; }
   bool last_of_epoch() const { return next() == end_of_epoch(); }
-  bool last_of_job() const { return next() == shared_.context.plan.total_steps; }
 
  private:
   void NoteShared(const ExchangeStats& stats);

@@ -21,6 +21,7 @@ using ::testing::ElementsAre;
 struct Place {
   uint64_t step = 0;  // that the member is in when the order comes
   uint64_t held_until = 0;
+  uint64_t first_step = 0;  // of its view
 };
 
 // Returns the steps that each member has ended when it leaves. A view has `size` members, of which
@@ -46,9 +47,11 @@ std::vector<uint64_t> StepsOnLeaving(int size, const std::vector<Place>& places,
     members.emplace_back([&, rank] {
       std::atomic<bool> leaves = false;
       CommonStop stop(*groups[rank], [&leaves] { leaves = true; });
-      for (uint64_t& step = ended[rank]; stop.BeginStep(step), !leaves; ++step) {
-        if (step == places[rank].step) stop.Propose(staying, changes_shares);
-        stop.EndStep(places[rank].held_until);
+      const Place& place = places[rank];
+      uint64_t& step = ended[rank];
+      for (step = place.first_step; stop.BeginStep(step, place.held_until), !leaves; ++step) {
+        if (step == place.step) stop.Propose(staying, changes_shares);
+        stop.EndStep(place.held_until);
       }
       all_have_left.arrive_and_wait();
     });
@@ -68,6 +71,15 @@ TEST(CommonStopTest, AMemberThatIsGoneHasNoSay) {
 TEST(CommonStopTest, OnlyNewSharesWaitForTheEndOfAHold) {
   EXPECT_THAT(StepsOnLeaving(2, {{7, 10}, {8}}, {0, 1}, true), ElementsAre(10, 10));
   EXPECT_THAT(StepsOnLeaving(2, {{7, 10}, {8}}, {0, 1}, false), ElementsAre(9, 9));
+}
+
+TEST(CommonStopTest, AHoldCountsFromTheFirstStepOfItsLoop) {
+  EXPECT_THAT(StepsOnLeaving(2, {{7, 10, 7}, {7, 10, 7}}, {0, 1}, true), ElementsAre(10, 10));
+}
+
+TEST(CommonStopTest, NobodyWaitsForAMemberThatIsFarBehind) {
+  EXPECT_THAT(StepsOnLeaving(2, {{.step = 5, .first_step = 5}, {500}}, {0, 1}, false),
+              ElementsAre(6, 501));
 }
 
 TEST(CommonStopTest, EachLeavesWhereItIsIfOneStaysSilent) {
