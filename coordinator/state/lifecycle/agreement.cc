@@ -27,8 +27,8 @@ constexpr Aspect kAspects[] = {
     {"model file's checksum", [](const PreparedReport& r) { return r.model_file_checksum; }, true,
      false},
     {"model fingerprint", [](const PreparedReport& r) { return r.model_fingerprint; }, true, false,
-     "parameter names or shapes, frozen weights, epochs, steps or batch size (which may differ if "
-     "the loader has global_batch=)"},
+     "parameter names or shapes, frozen weights, epochs, steps, processes of a worker, or batch "
+     "size (which may differ if the loader has global_batch=)"},
     {"parameter count", [](const PreparedReport& r) { return r.parameter_count; }, false, false},
     {"number of steps per epoch", [](const PreparedReport& r) { return r.steps_per_epoch; }, false,
      true},

@@ -28,7 +28,9 @@ constexpr double kEqualErrors = 2, kMaxErrorOfEqualSpeeds = 0.025;
 
 constexpr double kPaceSeconds = 1;  // for the time that is left
 // A view that is ordered so shortly before a script's loop ends waits for that end.
-constexpr double kHeldSeconds = 1, kHeldSteps = 2;
+constexpr double kHeldSeconds = 2, kHeldSteps = 2;
+// With less time left, the order would arrive in the next loop.
+constexpr double kOrderSeconds = 0.5;
 
 double PartOf(const std::vector<int64_t>& shares, size_t rank, double sum) {
   return static_cast<double>(shares[rank]) / sum;
@@ -165,7 +167,14 @@ bool AreSharesHeld(const Job& job) {
   return std::ranges::any_of(job.members, [](const JobMember& member) {
     const double steps = static_cast<double>(member.progress.sharing.held_until) -
                          static_cast<double>(member.progress.step);
-    return steps > kHeldSteps && steps * RecentSteps(member.pace, 0).whole_step() > kHeldSeconds;
+    const double step_seconds = RecentSteps(member.pace, 0).whole_step();
+    const auto is_long = [&](double count) {
+      return count > kHeldSteps && count * step_seconds > kHeldSeconds;
+    };
+    const bool has_long_loops = member.progress.sharing.held_until > 0 &&
+                                member.prepared.has_value() &&
+                                is_long(static_cast<double>(member.prepared->steps_per_epoch));
+    return is_long(steps) || (has_long_loops && steps * step_seconds < kOrderSeconds);
   });
 }
 

@@ -34,7 +34,8 @@ struct ShareChange {
 // Returns nothing while the present shares should stay.
 std::optional<ShareChange> BetterShares(const Job& job, const StepTimes& times);
 
-// Returns whether some member's script needs its present share for more than a moment longer.
+// Returns whether an order could not bring new shares at the end of a loop whose length a script
+// relies on, because that end is too far or too near.
 bool AreSharesHeld(const Job& job);
 
 // Returns the seconds until the last member is done at its recent pace; infinite if not known.

@@ -83,7 +83,6 @@ class PoolTest : public TuningTest {
   double long_step_chance_ = 0;  // that a machine's step takes ten times as long
   double exchange_seconds_ = 0;  // which nothing hides
   double view_seconds_ = 0.05;
-  uint64_t loop_steps_ = 0;  // The script holds its shares for loops of this length.
   bool draws_own_batches_ = false;
   int64_t spare_places_ = 0;
   uint64_t step_ = 0;
@@ -145,11 +144,13 @@ class PoolTest : public TuningTest {
     report.step_wait_seconds = done.wait_seconds / done.steps;
     report.link_bytes_per_second = link_.bytes_per_second;
     report.link_round_trip_seconds = link_.round_trip_seconds;
-    report.sharing = {
-        machine.samples,    batch_,
-        rule_.global_batch, rule_.least_batch,
-        rule_.processes,    loop_steps_ == 0 ? 0 : (step_ / loop_steps_ + 1) * loop_steps_,
-        draws_own_batches_};
+    report.sharing = {machine.samples,
+                      batch_,
+                      rule_.global_batch,
+                      rule_.least_batch,
+                      rule_.processes,
+                      loop_steps_ == 0 ? 0 : (step_ + loop_steps_ - 1) / loop_steps_ * loop_steps_,
+                      draws_own_batches_};
     Feed(input::WorkerProgress{From(workers_[index]), {"j", view_}, report});
   }
 

@@ -94,6 +94,7 @@ class TuningTest : public testing::Test {
     PreparedReport report;
     report.parameter_count = kTunedParameters;
     report.total_steps = total_steps_;
+    report.steps_per_epoch = loop_steps_;
     report.mixes_momentum = true;
     Feed(input::WorkerPrepared{From(w), About(), report});
   }
@@ -173,6 +174,7 @@ class TuningTest : public testing::Test {
   ClusterState state_;
   JobSpec spec_;
   uint64_t total_steps_ = 100000;
+  uint64_t loop_steps_ = 0;  // The script holds its shares for loops of this length.
   LinkFacts link_;
   double busy_wait_ = 0, signs_seconds_ = 0;
   std::string lacks_memory_, has_rare_rows_;  // ids of workers
