@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The metrics that daemons serve, read from docs/metrics.md, which a test holds equal to core/metrics/catalogue.h."""
+"""The metrics that daemons serve, read from deploy/monitoring/metrics.md, which a test holds equal to core/metrics/catalogue.h."""
 import functools
 import pathlib
 import re
@@ -46,7 +46,7 @@ def relayed(name):
 def metrics():
     """Series name -> Metric."""
     known = {name: Metric(dict.fromkeys(labels, []), name.endswith("_total")) for name, labels in STANDARD.items()}
-    for line in (ROOT / "docs/metrics.md").read_text().splitlines():
+    for line in (ROOT / "deploy/monitoring/metrics.md").read_text().splitlines():
         row = re.match(r"\| `(\w+)` \| (counter|gauge|histogram) \| ([^|]*) \| (\w+) \|", line)
         if row:
             name, kind, labels, scope = row.groups()

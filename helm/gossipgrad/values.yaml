@@ -544,7 +544,7 @@ monitoring:
     # -- Alert thresholds (the last number in each expression): {GossipGradQueueWaitLong: 7200}
     # @schema {$ref: limits}
     limits: {}
-    # -- URL of your copy of docs/runbooks.md; alerts link to its sections
+    # -- URL of your copy of deploy/monitoring/runbooks.md; alerts link to its sections
     # @schema {$ref: optionalUrl}
     runbookUrl: ""
   dashboards:

@@ -22,7 +22,7 @@ SPAN = 120  # seconds that the dashboards show
 
 def budget():
     """Series that a worker may have, and the coordinator: with one running job."""
-    text = (catalogue.ROOT / "docs/metrics.md").read_text()
+    text = (catalogue.ROOT / "deploy/monitoring/metrics.md").read_text()
     worker, = re.findall(r"has at most (\d+) series", text)
     (coordinator, job, running, member), = re.findall(
         r"coordinator has up to (\d+) series, (\d+) for each job on record, (\d+) more\swhile it runs, and (\d+) for each worker", text)

@@ -39,7 +39,7 @@ class Rules(unittest.TestCase):
     def setUp(self):
         self.alerts = {rule["alert"]: rule for rule in rules() if "alert" in rule}
         self.recorded = {rule["record"] for rule in rules() if "record" in rule}
-        self.runbooks = (SOURCE / "docs/runbooks.md").read_text()
+        self.runbooks = (SOURCE / "deploy/monitoring/runbooks.md").read_text()
 
     def assertSucceeds(self, done):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
@@ -86,7 +86,7 @@ class Rules(unittest.TestCase):
                 self.assertTrue(name.startswith("GossipGrad"))
                 self.assertIn(alert["labels"]["severity"], ("info", "warning", "critical"))
                 self.assertEqual(set(alert["annotations"]), {"summary", "description", "runbook_url"})
-                self.assertEqual(alert["annotations"]["runbook_url"], f"docs/runbooks.md#{name.lower()}")
+                self.assertEqual(alert["annotations"]["runbook_url"], f"deploy/monitoring/runbooks.md#{name.lower()}")
                 self.assertIn(f"\n## {name}\n", self.runbooks)
         self.assertEqual(re.findall(r"^## (GossipGrad\w+)$", self.runbooks, re.MULTILINE), list(self.alerts))
 

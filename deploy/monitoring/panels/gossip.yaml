@@ -37,7 +37,7 @@ rows:
       - title: Skipped, by reason
         kind: bars
         unit: short
-        description: Parts of the exchange that were skipped. docs/metrics.md explains the reasons.
+        description: Parts of the exchange that were skipped. deploy/monitoring/metrics.md explains the reasons.
         queries:
           "{{reason}}": sum by (reason) (increase(gossipgrad_gossip_skipped_total[$__rate_interval]))
       - title: Missed exchanges by worker

@@ -58,7 +58,7 @@ rows:
       - title: Alerts
         kind: stat
         unit: short
-        description: GossipGraD alerts that are firing. docs/runbooks.md says what to do about each.
+        description: GossipGraD alerts that are firing. deploy/monitoring/runbooks.md says what to do about each.
         limits: {1: red}
         queries:
           alerts: count(ALERTS{alertname=~"GossipGrad.+", alertstate="firing"}) or vector(0)

@@ -92,7 +92,7 @@ tests:
             exp_annotations:
               summary: Daemons are running 2 different versions.
               description: An upgrade has not finished.
-              runbook_url: docs/runbooks.md#gossipgradversionskew
+              runbook_url: deploy/monitoring/runbooks.md#gossipgradversionskew
     promql_expr_test:
       - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
         eval_time: 30m

@@ -68,12 +68,12 @@ tests:
             exp_annotations:
               summary: Worker ill has lost RDMA to a peer.
               description: Job j has fallen back to TCP or to fewer RDMA ports.
-              runbook_url: docs/runbooks.md#gossipgradtransportfellback
+              runbook_url: deploy/monitoring/runbooks.md#gossipgradtransportfellback
           - exp_labels: {train_job: j, worker: port, severity: warning}
             exp_annotations:
               summary: Worker port has lost RDMA to a peer.
               description: Job j has fallen back to TCP or to fewer RDMA ports.
-              runbook_url: docs/runbooks.md#gossipgradtransportfellback
+              runbook_url: deploy/monitoring/runbooks.md#gossipgradtransportfellback
     promql_expr_test:
       - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
         eval_time: 5m
@@ -100,7 +100,7 @@ tests:
             exp_annotations:
               summary: The RDMA device of worker ill reports errors.
               description: "1 work requests failed in the last 15 minutes: transport retry counter exceeded."
-              runbook_url: docs/runbooks.md#gossipgradrdmaerrors
+              runbook_url: deploy/monitoring/runbooks.md#gossipgradrdmaerrors
     promql_expr_test:
       - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
         eval_time: 20m

@@ -15,7 +15,7 @@ spec:
     {{- $kept := list }}
     {{- range .rules }}
     {{- if and .alert $monitoring.prometheusRule.runbookUrl }}
-    {{- $_ := set .annotations "runbook_url" (replace "docs/runbooks.md" $monitoring.prometheusRule.runbookUrl .annotations.runbook_url) }}
+    {{- $_ := set .annotations "runbook_url" (replace "deploy/monitoring/runbooks.md" $monitoring.prometheusRule.runbookUrl .annotations.runbook_url) }}
     {{- end }}
     {{- if and .alert (hasKey $unused .alert) (regexMatch $limit .expr) }}
     {{- $_ := set . "expr" (regexReplaceAll $limit .expr (printf "${1} %v" (get $unused .alert))) }}

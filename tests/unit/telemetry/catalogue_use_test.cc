@@ -57,8 +57,8 @@ TEST(Catalogue, EveryMetricIsSetSomewhere) {
 }
 
 TEST(Catalogue, TheDocumentationIsUpToDate) {
-  EXPECT_EQ(ContentsOf(Source() / "docs/metrics.md"), MetricsMarkdown())
-      << "run gg-worker --print-metrics-markdown > docs/metrics.md";
+  EXPECT_EQ(ContentsOf(Source() / "deploy/monitoring/metrics.md"), MetricsMarkdown())
+      << "run gg-worker --print-metrics-markdown > deploy/monitoring/metrics.md";
 }
 
 TEST(Catalogue, LabelsNeverCollideWithTheScrapersAndNameNoPair) {

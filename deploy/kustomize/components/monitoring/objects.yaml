@@ -67,7 +67,7 @@ spec:
       annotations:
         description: No gg-coordinator has served /metrics for 2 minutes. Running jobs keep training, but new jobs are not accepted and lost workers
           are not replaced.
-        runbook_url: docs/runbooks.md#gossipgradcoordinatordown
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradcoordinatordown
         summary: The coordinator is down.
       expr: |-
         group by (cluster, namespace) (last_over_time(gossipgrad_store_bytes[1d]))
@@ -78,7 +78,7 @@ spec:
     - alert: GossipGradTargetMissing
       annotations:
         description: 'Prometheus cannot scrape {{ $labels.instance }} ({{ $labels.job }}): the daemon has exited or hung, or its machine is unreachable.'
-        runbook_url: docs/runbooks.md#gossipgradtargetmissing
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradtargetmissing
         summary: '{{ $labels.instance }} does not answer.'
       expr: up{job=~".*gossipgrad.*"} == 0
       for: 5m
@@ -87,7 +87,7 @@ spec:
     - alert: GossipGradWorkerDisconnected
       annotations:
         description: The worker keeps training, but the coordinator drops it when its lease expires.
-        runbook_url: docs/runbooks.md#gossipgradworkerdisconnected
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradworkerdisconnected
         summary: Worker {{ $labels.worker }} has no connection to the coordinator.
       expr: gossipgrad_coordinator_connected == 0
       for: 2m
@@ -96,7 +96,7 @@ spec:
     - alert: GossipGradWorkersFlapping
       annotations:
         description: Running jobs lost a worker {{ $value | printf "%.0f" }} times in the last 30 minutes.
-        runbook_url: docs/runbooks.md#gossipgradworkersflapping
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradworkersflapping
         summary: Workers are being lost repeatedly.
       expr: sum by (cluster, namespace) (increase(gossipgrad_view_changes_total{change="lost"}[30m])) > 3
       labels:
@@ -105,7 +105,7 @@ spec:
       annotations:
         description: The highest heartbeat age averaged {{ $value | humanizeDuration }} over 5 minutes. A worker whose lease expires is removed
           from its job.
-        runbook_url: docs/runbooks.md#gossipgradheartbeatslate
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradheartbeatslate
         summary: Worker heartbeats are late.
       expr: max by (cluster, namespace) (avg_over_time(gossipgrad_heartbeat_age_seconds[5m])) > 1.5
       for: 5m
@@ -114,7 +114,7 @@ spec:
     - alert: GossipGradVersionSkew
       annotations:
         description: An upgrade has not finished.
-        runbook_url: docs/runbooks.md#gossipgradversionskew
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradversionskew
         summary: Daemons are running {{ $value }} different versions.
       expr: count by (cluster, namespace) (count by (cluster, namespace, version) (gossipgrad_build_info or gossipgrad_relayed_build_info)) >
         1
@@ -124,7 +124,7 @@ spec:
     - alert: GossipGradCertificateExpiringSoon
       annotations:
         description: Once it expires, daemons that present it are rejected. Renewed files are reloaded without a restart.
-        runbook_url: docs/runbooks.md#gossipgradcertificateexpiringsoon
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradcertificateexpiringsoon
         summary: The certificate {{ $labels.certificate }} expires in {{ $value | humanizeDuration }}.
       expr: |-
         min by (cluster, namespace, certificate) (gossipgrad_certificate_expiry_seconds or gossipgrad_relayed_certificate_expiry_seconds)
@@ -135,7 +135,7 @@ spec:
       annotations:
         description: Submissions and other requests are rejected. Running jobs continue, but their state is kept only in memory. A full disk is
           a common cause.
-        runbook_url: docs/runbooks.md#gossipgradstorefailing
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradstorefailing
         summary: The coordinator cannot write to its store.
       expr: min by (cluster, namespace) (gossipgrad_store_writable) == 0
       for: 1m
@@ -144,7 +144,7 @@ spec:
     - alert: GossipGradStoreSlow
       annotations:
         description: This is the 99th percentile. The coordinator makes no decisions during a write.
-        runbook_url: docs/runbooks.md#gossipgradstoreslow
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradstoreslow
         summary: Writes to the coordinator's store take {{ $value | humanizeDuration }}.
       expr: |-
         histogram_quantile(0.99, sum by (cluster, namespace, le) (rate(gossipgrad_store_commit_duration_seconds_bucket[5m])))
@@ -155,7 +155,7 @@ spec:
     - alert: GossipGradFilesNearFull
       annotations:
         description: Stored files take {{ $value | humanizePercentage }} of their room. Code, checkpoints and models that do not fit are rejected.
-        runbook_url: docs/runbooks.md#gossipgradfilesnearfull
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradfilesnearfull
         summary: The coordinator has little room for files.
       expr: max by (cluster, namespace) (gossipgrad_files_bytes / (gossipgrad_files_bytes + gossipgrad_files_room_bytes)) > 0.9
       for: 5m
@@ -166,7 +166,7 @@ spec:
     - alert: GossipGradJobFailed
       annotations:
         description: '`ggctl describe job {{ $labels.train_job }}` says why.'
-        runbook_url: docs/runbooks.md#gossipgradjobfailed
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradjobfailed
         summary: Job {{ $labels.train_job }} has failed.
       expr: |-
         max by (cluster, namespace, train_job) (gossipgrad_job_state{state="failed"}) == 1
@@ -179,7 +179,7 @@ spec:
     - alert: GossipGradJobStalled
       annotations:
         description: It is running, and its slowest worker has not finished a step for 10 minutes.
-        runbook_url: docs/runbooks.md#gossipgradjobstalled
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradjobstalled
         summary: Job {{ $labels.train_job }} is stalled.
       expr: |-
         max by (cluster, namespace, train_job) (gossipgrad_job_state{state="running"}) == 1
@@ -190,7 +190,7 @@ spec:
     - alert: GossipGradWorkersBelowMinimum
       annotations:
         description: The job lost workers and continues with the rest. No suitable replacement is idle.
-        runbook_url: docs/runbooks.md#gossipgradworkersbelowminimum
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradworkersbelowminimum
         summary: Job {{ $labels.train_job }} has {{ $value }} workers, fewer than it asked for.
       expr: |-
         max by (cluster, namespace, train_job) (gossipgrad_job_workers < gossipgrad_job_workers_min)
@@ -201,7 +201,7 @@ spec:
     - alert: GossipGradQueueWaitLong
       annotations:
         description: Too few idle workers meet the requirements of the job.
-        runbook_url: docs/runbooks.md#gossipgradqueuewaitlong
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradqueuewaitlong
         summary: Job {{ $labels.train_job }} has waited for workers for {{ $value | humanizeDuration }}.
       expr: |-
         (max by (cluster, namespace, train_job) (gossipgrad_job_queue_wait_seconds)
@@ -214,7 +214,7 @@ spec:
       annotations:
         description: It takes {{ $value | printf "%.1f" }} times as long as the median worker of job {{ $labels.train_job }}, excluding time spent
           waiting for others.
-        runbook_url: docs/runbooks.md#gossipgradstraggler
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradstraggler
         summary: Worker {{ $labels.worker }} is slow.
       expr: max by (cluster, namespace, train_job, worker) (gossipgrad_straggler_score) > 1.5
       for: 10m
@@ -223,7 +223,7 @@ spec:
     - alert: GossipGradDataStarved
       annotations:
         description: Its workers spend {{ $value | humanizePercentage }} of their time waiting for the next batch.
-        runbook_url: docs/runbooks.md#gossipgraddatastarved
+        runbook_url: deploy/monitoring/runbooks.md#gossipgraddatastarved
         summary: Job {{ $labels.train_job }} is waiting for data.
       expr: train_job:gossipgrad_data_stall:ratio_rate5m > 0.2
       for: 10m
@@ -234,7 +234,7 @@ spec:
     - alert: GossipGradLossNonFinite
       annotations:
         description: Worker {{ $labels.worker }} found NaN or infinite values in its loss or weights.
-        runbook_url: docs/runbooks.md#gossipgradlossnonfinite
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradlossnonfinite
         summary: The loss of job {{ $labels.train_job }} is not finite.
       expr: |-
         sum by (cluster, namespace, train_job, worker) (
@@ -251,7 +251,7 @@ spec:
     - alert: GossipGradLossDiverging
       annotations:
         description: The loss is {{ $value | printf "%.1f" }} times its minimum of the last hour.
-        runbook_url: docs/runbooks.md#gossipgradlossdiverging
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradlossdiverging
         summary: The loss of job {{ $labels.train_job }} is rising.
       expr: |-
         (train_job:gossipgrad_loss:avg15m + 0.1) / (min_over_time(train_job:gossipgrad_loss:avg15m[1h]) + 0.1)
@@ -262,7 +262,7 @@ spec:
     - alert: GossipGradGradNormExploding
       annotations:
         description: The median gradient norm over 5 minutes is {{ $value | printf "%.0f" }} times that of the last hour.
-        runbook_url: docs/runbooks.md#gossipgradgradnormexploding
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradgradnormexploding
         summary: The gradients of job {{ $labels.train_job }} are exploding.
       expr: |-
         quantile_over_time(0.5, train_job:gossipgrad_grad_norm:max[5m]) / quantile_over_time(0.5, train_job:gossipgrad_grad_norm:max[1h])
@@ -273,7 +273,7 @@ spec:
       annotations:
         description: '{{ $value | humanizePercentage }} of its checkpoint writes failed in the last hour. Job {{ $labels.train_job }} keeps training,
           but risks losing all progress since the last complete checkpoint.'
-        runbook_url: docs/runbooks.md#gossipgradcheckpointsfailing
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradcheckpointsfailing
         summary: Worker {{ $labels.worker }} cannot write checkpoints.
       expr: |-
         sum by (cluster, namespace, train_job, worker) (
@@ -298,7 +298,7 @@ spec:
     - alert: GossipGradCheckpointTooOld
       annotations:
         description: If all its workers fail, the job loses the progress made since then.
-        runbook_url: docs/runbooks.md#gossipgradcheckpointtooold
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradcheckpointtooold
         summary: The last checkpoint of job {{ $labels.train_job }} is {{ $value | humanizeDuration }} old.
       expr: |-
         time() - min by (cluster, namespace, train_job) (
@@ -312,7 +312,7 @@ spec:
     - alert: GossipGradExchangeFailures
       annotations:
         description: '{{ $value | humanizePercentage }} of scheduled exchanges did not happen, so the replicas learn less from each other.'
-        runbook_url: docs/runbooks.md#gossipgradexchangefailures
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradexchangefailures
         summary: Workers of job {{ $labels.train_job }} are missing exchanges.
       expr: train_job:gossipgrad_exchanges_missed:ratio_rate5m > 0.05
       for: 10m
@@ -321,7 +321,7 @@ spec:
     - alert: GossipGradConsensusDistanceGrowing
       annotations:
         description: Their distance from their mean is {{ $value | printf "%.1f" }} times what it was an hour ago.
-        runbook_url: docs/runbooks.md#gossipgradconsensusdistancegrowing
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradconsensusdistancegrowing
         summary: The replicas of job {{ $labels.train_job }} are drifting apart.
       expr: |-
         avg_over_time(train_job:gossipgrad_consensus_distance:max[15m])
@@ -333,7 +333,7 @@ spec:
     - alert: GossipGradStalenessHigh
       annotations:
         description: Received models are {{ $value | printf "%.1f" }} steps old on average.
-        runbook_url: docs/runbooks.md#gossipgradstalenesshigh
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradstalenesshigh
         summary: Workers of job {{ $labels.train_job }} are mixing stale models.
       expr: train_job:gossipgrad_gossip_message_age_steps:mean5m > 4
       for: 10m
@@ -342,7 +342,7 @@ spec:
     - alert: GossipGradTransportFellBack
       annotations:
         description: Job {{ $labels.train_job }} has fallen back to TCP or to fewer RDMA ports.
-        runbook_url: docs/runbooks.md#gossipgradtransportfellback
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradtransportfellback
         summary: Worker {{ $labels.worker }} has lost RDMA to a peer.
       expr: |-
         sum by (cluster, namespace, train_job, worker) (
@@ -367,7 +367,7 @@ spec:
     - alert: GossipGradRdmaErrors
       annotations:
         description: '{{ $value | printf "%.0f" }} work requests failed in the last 15 minutes: {{ $labels.status }}.'
-        runbook_url: docs/runbooks.md#gossipgradrdmaerrors
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradrdmaerrors
         summary: The RDMA device of worker {{ $labels.worker }} reports errors.
       expr: |-
         sum by (cluster, namespace, worker, status) (
@@ -387,7 +387,7 @@ spec:
       annotations:
         description: Job {{ $labels.train_job }} is running, but GPU utilization is {{ $value | humanizePercentage }}. The usual cause is waiting
           for data or for other workers.
-        runbook_url: docs/runbooks.md#gossipgradgpuidlewhilerunning
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradgpuidlewhilerunning
         summary: The GPU of worker {{ $labels.worker }} is mostly idle.
       expr: |-
         (max by (cluster, namespace, train_job, worker) (avg_over_time(gossipgrad_gpu_utilization_ratio[5m])
@@ -401,7 +401,7 @@ spec:
       annotations:
         description: Job {{ $labels.train_job }} and any other processes use {{ $value | humanizePercentage }} of it. The next allocation may
           fail.
-        runbook_url: docs/runbooks.md#gossipgradgpumemorynearfull
+        runbook_url: deploy/monitoring/runbooks.md#gossipgradgpumemorynearfull
         summary: GPU memory on worker {{ $labels.worker }} is nearly full.
       expr: |-
         max by (cluster, namespace, train_job, worker) (

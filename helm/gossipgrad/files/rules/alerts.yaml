@@ -1,8 +1,8 @@
-# Alerts. docs/runbooks.md explains each one and what to do about it.
+# Alerts. deploy/monitoring/runbooks.md explains each one and what to do about it.
 # An alert's threshold is the last number in its expression; `for` is how long it must hold. Delete an alert to disable it.
 # increase() misses counts from before a series' first scrape, and a job's series start with the job. Rare events therefore use
 # `(X unless last_over_time(X[...] offset WINDOW)) or increase(X[WINDOW])`, which counts a series younger than the window in full.
-# Each metric of a worker is followed by its relayed twin, for workers that Prometheus does not scrape (docs/metrics.md).
+# Each metric of a worker is followed by its relayed twin, for workers that Prometheus does not scrape (deploy/monitoring/metrics.md).
 # `ignoring (instance, pod)` keeps old events from looking new when the coordinator's Pod is replaced.
 groups:
   - name: gossipgrad.cluster
@@ -18,7 +18,7 @@ groups:
         annotations:
           summary: 'The coordinator is down.'
           description: 'No gg-coordinator has served /metrics for 2 minutes. Running jobs keep training, but new jobs are not accepted and lost workers are not replaced.'
-          runbook_url: docs/runbooks.md#gossipgradcoordinatordown
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradcoordinatordown
 
       # The name of the scrape job must contain gossipgrad.
       - alert: GossipGradTargetMissing
@@ -29,7 +29,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} does not answer.'
           description: 'Prometheus cannot scrape {{ $labels.instance }} ({{ $labels.job }}): the daemon has exited or hung, or its machine is unreachable.'
-          runbook_url: docs/runbooks.md#gossipgradtargetmissing
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradtargetmissing
 
       - alert: GossipGradWorkerDisconnected
         expr: gossipgrad_coordinator_connected == 0
@@ -39,7 +39,7 @@ groups:
         annotations:
           summary: 'Worker {{ $labels.worker }} has no connection to the coordinator.'
           description: 'The worker keeps training, but the coordinator drops it when its lease expires.'
-          runbook_url: docs/runbooks.md#gossipgradworkerdisconnected
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradworkerdisconnected
 
       - alert: GossipGradWorkersFlapping
         expr: sum by (cluster, namespace) (increase(gossipgrad_view_changes_total{change="lost"}[30m])) > 3
@@ -48,7 +48,7 @@ groups:
         annotations:
           summary: 'Workers are being lost repeatedly.'
           description: 'Running jobs lost a worker {{ $value | printf "%.0f" }} times in the last 30 minutes.'
-          runbook_url: docs/runbooks.md#gossipgradworkersflapping
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradworkersflapping
 
       # Half the default --lease-seconds.
       - alert: GossipGradHeartbeatsLate
@@ -59,7 +59,7 @@ groups:
         annotations:
           summary: 'Worker heartbeats are late.'
           description: 'The highest heartbeat age averaged {{ $value | humanizeDuration }} over 5 minutes. A worker whose lease expires is removed from its job.'
-          runbook_url: docs/runbooks.md#gossipgradheartbeatslate
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradheartbeatslate
 
       - alert: GossipGradVersionSkew
         expr: count by (cluster, namespace) (count by (cluster, namespace, version) (gossipgrad_build_info or gossipgrad_relayed_build_info)) > 1
@@ -69,7 +69,7 @@ groups:
         annotations:
           summary: 'Daemons are running {{ $value }} different versions.'
           description: 'An upgrade has not finished.'
-          runbook_url: docs/runbooks.md#gossipgradversionskew
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradversionskew
 
       # Seven days.
       - alert: GossipGradCertificateExpiringSoon
@@ -81,7 +81,7 @@ groups:
         annotations:
           summary: 'The certificate {{ $labels.certificate }} expires in {{ $value | humanizeDuration }}.'
           description: 'Once it expires, daemons that present it are rejected. Renewed files are reloaded without a restart.'
-          runbook_url: docs/runbooks.md#gossipgradcertificateexpiringsoon
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradcertificateexpiringsoon
 
       - alert: GossipGradStoreFailing
         expr: min by (cluster, namespace) (gossipgrad_store_writable) == 0
@@ -91,7 +91,7 @@ groups:
         annotations:
           summary: 'The coordinator cannot write to its store.'
           description: 'Submissions and other requests are rejected. Running jobs continue, but their state is kept only in memory. A full disk is a common cause.'
-          runbook_url: docs/runbooks.md#gossipgradstorefailing
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradstorefailing
 
       - alert: GossipGradStoreSlow
         expr: |-
@@ -103,7 +103,7 @@ groups:
         annotations:
           summary: 'Writes to the coordinator''s store take {{ $value | humanizeDuration }}.'
           description: 'This is the 99th percentile. The coordinator makes no decisions during a write.'
-          runbook_url: docs/runbooks.md#gossipgradstoreslow
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradstoreslow
 
       - alert: GossipGradFilesNearFull
         expr: max by (cluster, namespace) (gossipgrad_files_bytes / (gossipgrad_files_bytes + gossipgrad_files_room_bytes)) > 0.9
@@ -113,7 +113,7 @@ groups:
         annotations:
           summary: 'The coordinator has little room for files.'
           description: 'Stored files take {{ $value | humanizePercentage }} of their room. Code, checkpoints and models that do not fit are rejected.'
-          runbook_url: docs/runbooks.md#gossipgradfilesnearfull
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradfilesnearfull
   - name: gossipgrad.jobs
     rules:
       # Fires for an hour. A resubmitted job that fails again fires again.
@@ -129,7 +129,7 @@ groups:
         annotations:
           summary: 'Job {{ $labels.train_job }} has failed.'
           description: '`ggctl describe job {{ $labels.train_job }}` says why.'
-          runbook_url: docs/runbooks.md#gossipgradjobfailed
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradjobfailed
 
       - alert: GossipGradJobStalled
         expr: |-
@@ -141,7 +141,7 @@ groups:
         annotations:
           summary: 'Job {{ $labels.train_job }} is stalled.'
           description: 'It is running, and its slowest worker has not finished a step for 10 minutes.'
-          runbook_url: docs/runbooks.md#gossipgradjobstalled
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradjobstalled
 
       - alert: GossipGradWorkersBelowMinimum
         expr: |-
@@ -153,7 +153,7 @@ groups:
         annotations:
           summary: 'Job {{ $labels.train_job }} has {{ $value }} workers, fewer than it asked for.'
           description: 'The job lost workers and continues with the rest. No suitable replacement is idle.'
-          runbook_url: docs/runbooks.md#gossipgradworkersbelowminimum
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradworkersbelowminimum
 
       # Half an hour. A suspended run does not count until half an hour after its first worker has returned.
       - alert: GossipGradQueueWaitLong
@@ -167,7 +167,7 @@ groups:
         annotations:
           summary: 'Job {{ $labels.train_job }} has waited for workers for {{ $value | humanizeDuration }}.'
           description: 'Too few idle workers meet the requirements of the job.'
-          runbook_url: docs/runbooks.md#gossipgradqueuewaitlong
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradqueuewaitlong
 
       - alert: GossipGradStraggler
         expr: max by (cluster, namespace, train_job, worker) (gossipgrad_straggler_score) > 1.5
@@ -177,7 +177,7 @@ groups:
         annotations:
           summary: 'Worker {{ $labels.worker }} is slow.'
           description: 'It takes {{ $value | printf "%.1f" }} times as long as the median worker of job {{ $labels.train_job }}, excluding time spent waiting for others.'
-          runbook_url: docs/runbooks.md#gossipgradstraggler
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradstraggler
 
       - alert: GossipGradDataStarved
         expr: train_job:gossipgrad_data_stall:ratio_rate5m > 0.2
@@ -187,7 +187,7 @@ groups:
         annotations:
           summary: 'Job {{ $labels.train_job }} is waiting for data.'
           description: 'Its workers spend {{ $value | humanizePercentage }} of their time waiting for the next batch.'
-          runbook_url: docs/runbooks.md#gossipgraddatastarved
+          runbook_url: deploy/monitoring/runbooks.md#gossipgraddatastarved
   - name: gossipgrad.training
     rules:
       - alert: GossipGradLossNonFinite
@@ -206,7 +206,7 @@ groups:
         annotations:
           summary: 'The loss of job {{ $labels.train_job }} is not finite.'
           description: 'Worker {{ $labels.worker }} found NaN or infinite values in its loss or weights.'
-          runbook_url: docs/runbooks.md#gossipgradlossnonfinite
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradlossnonfinite
 
       # Adding 0.1 to both terms keeps noise in a loss near 0 from firing the alert.
       - alert: GossipGradLossDiverging
@@ -219,7 +219,7 @@ groups:
         annotations:
           summary: 'The loss of job {{ $labels.train_job }} is rising.'
           description: 'The loss is {{ $value | printf "%.1f" }} times its minimum of the last hour.'
-          runbook_url: docs/runbooks.md#gossipgradlossdiverging
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradlossdiverging
 
       # Uses medians, because a single step can have ten times the usual norm.
       - alert: GossipGradGradNormExploding
@@ -231,7 +231,7 @@ groups:
         annotations:
           summary: 'The gradients of job {{ $labels.train_job }} are exploding.'
           description: 'The median gradient norm over 5 minutes is {{ $value | printf "%.0f" }} times that of the last hour.'
-          runbook_url: docs/runbooks.md#gossipgradgradnormexploding
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradgradnormexploding
 
       - alert: GossipGradCheckpointsFailing
         expr: |-
@@ -257,7 +257,7 @@ groups:
         annotations:
           summary: 'Worker {{ $labels.worker }} cannot write checkpoints.'
           description: '{{ $value | humanizePercentage }} of its checkpoint writes failed in the last hour. Job {{ $labels.train_job }} keeps training, but risks losing all progress since the last complete checkpoint.'
-          runbook_url: docs/runbooks.md#gossipgradcheckpointsfailing
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradcheckpointsfailing
 
       # Two hours.
       - alert: GossipGradCheckpointTooOld
@@ -271,7 +271,7 @@ groups:
         annotations:
           summary: 'The last checkpoint of job {{ $labels.train_job }} is {{ $value | humanizeDuration }} old.'
           description: 'If all its workers fail, the job loses the progress made since then.'
-          runbook_url: docs/runbooks.md#gossipgradcheckpointtooold
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradcheckpointtooold
   - name: gossipgrad.exchange
     rules:
       - alert: GossipGradExchangeFailures
@@ -282,7 +282,7 @@ groups:
         annotations:
           summary: 'Workers of job {{ $labels.train_job }} are missing exchanges.'
           description: '{{ $value | humanizePercentage }} of scheduled exchanges did not happen, so the replicas learn less from each other.'
-          runbook_url: docs/runbooks.md#gossipgradexchangefailures
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradexchangefailures
 
       - alert: GossipGradConsensusDistanceGrowing
         expr: |-
@@ -295,7 +295,7 @@ groups:
         annotations:
           summary: 'The replicas of job {{ $labels.train_job }} are drifting apart.'
           description: 'Their distance from their mean is {{ $value | printf "%.1f" }} times what it was an hour ago.'
-          runbook_url: docs/runbooks.md#gossipgradconsensusdistancegrowing
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradconsensusdistancegrowing
 
       - alert: GossipGradStalenessHigh
         expr: train_job:gossipgrad_gossip_message_age_steps:mean5m > 4
@@ -305,7 +305,7 @@ groups:
         annotations:
           summary: 'Workers of job {{ $labels.train_job }} are mixing stale models.'
           description: 'Received models are {{ $value | printf "%.1f" }} steps old on average.'
-          runbook_url: docs/runbooks.md#gossipgradstalenesshigh
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradstalenesshigh
 
       - alert: GossipGradTransportFellBack
         expr: |-
@@ -331,7 +331,7 @@ groups:
         annotations:
           summary: 'Worker {{ $labels.worker }} has lost RDMA to a peer.'
           description: 'Job {{ $labels.train_job }} has fallen back to TCP or to fewer RDMA ports.'
-          runbook_url: docs/runbooks.md#gossipgradtransportfellback
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradtransportfellback
 
       - alert: GossipGradRdmaErrors
         expr: |-
@@ -349,7 +349,7 @@ groups:
         annotations:
           summary: 'The RDMA device of worker {{ $labels.worker }} reports errors.'
           description: '{{ $value | printf "%.0f" }} work requests failed in the last 15 minutes: {{ $labels.status }}.'
-          runbook_url: docs/runbooks.md#gossipgradrdmaerrors
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradrdmaerrors
   - name: gossipgrad.gpu
     rules:
       # Utilization is not available for MIG slices.
@@ -365,7 +365,7 @@ groups:
         annotations:
           summary: 'The GPU of worker {{ $labels.worker }} is mostly idle.'
           description: 'Job {{ $labels.train_job }} is running, but GPU utilization is {{ $value | humanizePercentage }}. The usual cause is waiting for data or for other workers.'
-          runbook_url: docs/runbooks.md#gossipgradgpuidlewhilerunning
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradgpuidlewhilerunning
 
       - alert: GossipGradGpuMemoryNearFull
         expr: |-
@@ -380,4 +380,4 @@ groups:
         annotations:
           summary: 'GPU memory on worker {{ $labels.worker }} is nearly full.'
           description: 'Job {{ $labels.train_job }} and any other processes use {{ $value | humanizePercentage }} of it. The next allocation may fail.'
-          runbook_url: docs/runbooks.md#gossipgradgpumemorynearfull
+          runbook_url: deploy/monitoring/runbooks.md#gossipgradgpumemorynearfull

@@ -1,7 +1,7 @@
 # Recording rules: series that alerts compare with their past, and that are cheap to look at over weeks.
 # Names are LEVEL:METRIC:OPERATIONS. `cluster` and `namespace` are labels of the scraper, where it has them: two installations with jobs
 # of one name stay apart. Windows of 5m suit scrape intervals up to 2m.
-# `X or on (...) RELAYED_X` takes each worker once: from its own /metrics, or else from the coordinator's (docs/metrics.md).
+# `X or on (...) RELAYED_X` takes each worker once: from its own /metrics, or else from the coordinator's (deploy/monitoring/metrics.md).
 groups:
   - name: gossipgrad.recording
     rules:
