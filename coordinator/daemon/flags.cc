@@ -134,8 +134,9 @@ std::variant<Flags, Leave> ParseFlags(int argc, const char* const* argv) {
                  "same --store; after that they count as lost")
       ->capture_default_str();
   app.add_option("--keep-finished-days", flags.keep_finished_days,
-                 "a job is deleted so many days after its end; one with a stored model or "
-                 "checkpoint stays until so many days after `ggctl model pull`")
+                 "a job is deleted, with its model, checkpoints and log, so many days after its "
+                 "end; if it has a stored model or checkpoint, the days count from "
+                 "`ggctl model pull`")
       ->check(CLI::Range(1, kMaxKeptDays))
       ->capture_default_str();
   app.add_option("--relayed-workers", flags.relayed_workers,

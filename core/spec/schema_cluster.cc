@@ -166,9 +166,11 @@ std::vector<Field> ClusterFields() {
       Int("spec.train.epochs", GG_REF(train.epochs), "epochs", From(1, 1000000),
           "Passes over the training set."),
       Int("spec.train.max_steps", GG_REF(train.max_steps), "steps", From(0, kMaxCount),
-          "Stop after N steps, even within an epoch. 0 = no step limit."),
+          "Stop after N steps, even within an epoch. These are steps of full batches: while slow "
+          "workers take smaller ones, the job takes more steps for the same samples. 0 = no step "
+          "limit."),
       Int("spec.train.batch_size", GG_REF(train.batch_size), "samples", From(1, 1 << 20),
-          "Samples per worker per step."),
+          "Samples per worker per step. A slow worker takes fewer (`exchange.adaptive_deadline`)."),
       Uint("spec.train.seed", GG_REF(train.seed),
            "Seed for all random choices: initial weights, sample order and partners. If a script "
            "job sets it, it replaces the script's own seed."),
@@ -229,7 +231,8 @@ std::vector<Field> ClusterFields() {
              "take over its samples. fail: the job fails."),
       Int("spec.workers.min_left", GG_REF(workers.min_left), "workers",
           From(1, limits::kMaxWorkers),
-          "The job fails if fewer workers remain. Used by lost: continue only."),
+          "The fewest workers with which the job keeps training. If fewer remain, it restarts from "
+          "its checkpoint, or fails if it takes none. Used by lost: continue only."),
       Choice("spec.workers.stragglers", GG_REF(workers.stragglers), {"report", "evict"},
              "What happens to a straggler. report: an event names it and the cause, and it stays "
              "in the job; see `exchange.adaptive_deadline`. evict: if it stays slow, the others "
@@ -256,14 +259,16 @@ std::vector<Field> ClusterFields() {
       Int("spec.checkpoint.every_epochs", GG_REF(checkpoint.every_epochs), "epochs",
           From(0, 1000000),
           "Write a checkpoint every N epochs, or rounds in a script that has them. 0 = none at "
-          "epoch boundaries."),
+          "epoch boundaries. Where `ggctl` chooses `folder`, the default is 0, and checkpoints "
+          "come by the clock (`time_share`)."),
       Int("spec.checkpoint.every_steps", GG_REF(checkpoint.every_steps), "steps",
           From(0, kMaxCount),
           "Also write a checkpoint every N steps. 0 = only at epoch boundaries."),
       Int("spec.checkpoint.keep", GG_REF(checkpoint.keep), "checkpoints", From(2, 1000000),
           "Number of checkpoints to keep; older ones are deleted. At least 2, because a power "
           "failure can leave the newest incomplete. The coordinator keeps as many uploaded ones, "
-          "and the last that a start has loaded."),
+          "and also the one from which a DDP program last resumed, since that one is known to "
+          "load."),
       Text("spec.checkpoint.resume_from", GG_REF(checkpoint.resume_from),
            "Checkpoint directory of an earlier run; the job starts from the newest valid "
            "checkpoint in it. A relative path is resolved against the job file's directory. Empty "
@@ -280,7 +285,9 @@ std::vector<Field> ClusterFields() {
           "repeat part of an epoch. 0 = all. Used with `folder` only."),
       Bool("spec.checkpoint.upload", GG_REF(checkpoint.upload),
            "Copy one replica of each checkpoint to the coordinator in the background, so that the "
-           "job survives the loss of all its workers and their disks."),
+           "job survives the loss of all its workers and their disks. `ggctl submit` turns it on "
+           "unless you name a place for the checkpoints or pass `--no-keep`. With `--upload` and "
+           "`--ddp`, it is also on if you set `folder`."),
       Float("spec.checkpoint.wait_seconds", GG_REF(checkpoint.wait_seconds), "seconds",
             From(0, 31536000),
             "How long a job that could resume waits for a worker that has its newest checkpoint. "

@@ -42,8 +42,8 @@ const std::vector<Section>& SectionTable() {
        "A PyTorch script that trains instead of the built-in engine (docs/pytorch.md). A job with "
        "a script has no `data`, `optimizer`, `learning_rate` or `workers.device`, of `model` only "
        "`output` (a .safetensors file or, with `--upload`, a directory), and of `train` only "
-       "`seed`. Its `exchange.overlap` "
-       "defaults to step, and its `workers.start_timeout_seconds` to 600."},
+       "`seed`. Its `workers.start_timeout_seconds` defaults to 600, and its `exchange.tune` to "
+       "auto. Its `exchange.overlap` defaults to step, except with the payload weights-momentum."},
   };
   return table;
 }

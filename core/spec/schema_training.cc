@@ -55,7 +55,8 @@ std::vector<Field> ModelFields() {
           "FILE.onnx for an inference model. Rank 0 writes it on its own machine and overwrites "
           "an existing file. A relative path is resolved against the job file's directory. With "
           "`--upload` it may be a directory that the script fills. Unless the job sets it, `ggctl` "
-          "chooses a file; empty = the model is not kept."),
+          "chooses a file; with `--upload` and `--ddp`, the default is all that the program writes "
+          "in its directory. Empty = the model is not kept."),
       Bool(
           "spec.model.upload", GG_REF(model.upload),
           "Copy `output` to a coordinator that keeps files, for `ggctl model pull`. The job "
