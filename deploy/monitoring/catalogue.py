@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The metrics that daemons serve, read from deploy/monitoring/metrics.md, which a test holds equal to core/metrics/catalogue.h."""
+"""The metrics that daemons serve, read from metrics.md, which a test holds equal to core/metrics/catalogue.h."""
 import functools
 import pathlib
 import re
