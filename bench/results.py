@@ -94,10 +94,10 @@ def table(headings: Sequence[str], rows: Iterable[Sequence[object]]) -> str:
 
 
 class Results:
-    def __init__(self, name: str, options: argparse.Namespace, tables: Tables) -> None:
-        """The tables go to the page `name` of docs/benchmarks."""
+    def __init__(self, name: str, page_name: str, options: argparse.Namespace, tables: Tables) -> None:
+        """The tables go to the file `page_name` in docs/benchmarks."""
         self._name, self._options, self._tables = name, options, tables
-        self._page = ROOT / f"docs/benchmarks/{name}.md"
+        self._page = ROOT / "docs/benchmarks" / page_name
         self._recorded = options.record or options.tables_only
         self._path: Path = self._page.with_name(f"{name}.json") if self._recorded else options.out
         self._runs: list[Run] = json.loads(self._path.read_text()) if self._path.exists() else []

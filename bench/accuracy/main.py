@@ -23,7 +23,7 @@ import tables  # noqa: E402
 
 JOB = ROOT / "examples/fashion-lenet.yaml"
 RECORD = ROOT / "docs/benchmarks/accuracy.json"
-PAGE = ROOT / "docs/benchmarks/accuracy.md"
+PAGE = ROOT / "docs/benchmarks/engine.md"
 PEER = pathlib.Path(__file__).with_name("peer.py")
 QUICK_STEPS = 20
 
@@ -37,7 +37,7 @@ def parse(words=None):
     parser.add_argument("--peer-python", default="/usr/bin/python3", help="a Python with torch and numpy; default /usr/bin/python3")
     parser.add_argument("--bin", type=pathlib.Path, default=ROOT / "build/release/bin", help="folder of the binaries")
     parser.add_argument("--quick", action="store_true", help=f"one seed, {QUICK_STEPS} steps: whether it runs at all")
-    parser.add_argument("--record", action="store_true", help="write docs/benchmarks/accuracy.json, and the table of the page beside it")
+    parser.add_argument("--record", action="store_true", help="write docs/benchmarks/accuracy.json, and its table in engine.md")
     parser.add_argument("--tables-only", action="store_true", help="write that table from the JSON file, and measure nothing")
     parser.add_argument("-o", dest="output", choices=["json", "table"], default="table")
     args = parser.parse_args(words)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Estimates how long an A100 takes for a launch (docs/benchmarks/gpu-codec.md)."""
+"""Estimates how long an A100 takes for a launch (bench/coded/README.md)."""
 
 import heapq
 from collections.abc import Iterable, Sequence

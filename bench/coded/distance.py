@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Times a step of ggrun on long links against one machine's (docs/benchmarks/distance.md). It needs root."""
+"""Times a step of ggrun on long links against one machine's (docs/benchmarks/ggrun.md). It needs root."""
 
 import argparse
 import functools

@@ -26,7 +26,7 @@ page = importlib.import_module("page")
 provenance = importlib.import_module("provenance")
 table = importlib.import_module("results").table
 
-PAGE = ROOT / "docs/benchmarks/gpu-codec.md"
+PAGE = ROOT / "bench/coded/README.md"
 PARAMETERS = 10**9
 ARCHITECTURES = ("sm_75", "sm_80", "sm_90", "sm_100")
 CLUSTERS = ((2, 1), (8, 1), (32, 1), (128, 1), (2, 8), (8, 8), (32, 8))  # Machines, and the GPUs of each.
@@ -155,7 +155,7 @@ def kernels_table(codec: Codec) -> str:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--record", action="store_true", help="write the tables of docs/benchmarks/gpu-codec.md")
+    parser.add_argument("--record", action="store_true", help="write the table of times into bench/coded/README.md")
     args = parser.parse_args()
     codecs = {bits: Codec(bits) for bits in sorted(WIDTHS)}
     commit = provenance.git(ROOT, "log", "-1", "--abbrev=10", "--format=%h")
@@ -165,7 +165,7 @@ def main() -> None:
         "kernels": kernels_table(codecs[1]),
     }
     if args.record:
-        page.update(PAGE, "coded", tables)
+        page.update(PAGE, "coded", {"time": tables["time"]})
     print(*tables.values(), sep="\n\n")
 
 

@@ -35,6 +35,7 @@ table = importlib.import_module("results").table
 codec_seconds = runpy.run_path(str(ROOT / "python/gossipgrad/_coded/cost.py"))["codec_seconds"]
 
 RECORD = ROOT / "docs/benchmarks/ggrun.json"
+DETAILS = ROOT / "bench/coded/README.md"
 GPU_CODEC_SHARE = codec_seconds("cuda", 10**9, MACHINES, 1)  # A step stands for one second and a billion parameters.
 DDP_BITS = 32
 OURS = "ggrun"
@@ -135,8 +136,8 @@ def measured() -> dict[str, Any]:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--record", action="store_true", help="write docs/benchmarks/ggrun.json and the page beside it")
-    parser.add_argument("--tables-only", action="store_true", help="update the page from its JSON file")
+    parser.add_argument("--record", action="store_true", help="write docs/benchmarks/ggrun.json and its tables")
+    parser.add_argument("--tables-only", action="store_true", help="update the tables from the JSON file")
     args = parser.parse_args()
     results = json.loads(RECORD.read_text()) if args.tables_only else measured()
     links = results["times"]
@@ -148,7 +149,8 @@ def main() -> None:
     if args.record:
         page.replace_file(RECORD, json.dumps(results, indent=1) + "\n")
     if args.record or args.tables_only:
-        page.update(RECORD.with_suffix(".md"), "coded", tables)
+        page.update(RECORD.with_suffix(".md"), "coded", {"time": tables["time"]})
+        page.update(DETAILS, "coded", {name: tables[name] for name in ("steps", "links")})
     if not args.tables_only:
         print(*tables.values(), sep="\n\n")
 

@@ -9,7 +9,7 @@
   scripts/bench convergence payloads   each payload and overlap with 2, 4 and 8 workers
   scripts/bench convergence            all of these
 
-These commands update docs/benchmarks/convergence.md and the JSON files beside it after every run. They resume an
+These commands update docs/benchmarks/quality.md and the JSON files beside it after every run. They resume an
 interrupted measurement and repeat runs that failed without diverging. All rows of a table come from one version of the
 program: --stale replaces a table from another version.
 
@@ -34,7 +34,7 @@ import runs  # noqa: E402
 import tables  # noqa: E402
 
 RECORDS = ROOT / "docs/benchmarks"
-PAGE = RECORDS / "convergence.md"
+PAGE = RECORDS / "quality.md"
 NOT_RECORDABLE = ("job", "target", "set", "quick", "out")  # the page describes the example job
 OWN = ("epochs", "seeds", "workers", "overlaps", "variants", *NOT_RECORDABLE)  # options of a custom table
 TARGET = 0.88

@@ -58,7 +58,7 @@ class Scope:
         return range(1, self.seeds + 1)
 
 
-# The tables of docs/benchmarks/convergence.md: what -> {table: scope}. The rows of a table are in docs/benchmarks/TABLE.json.
+# The tables in docs/benchmarks/quality.md: what -> {table: scope}. The rows of a table are in docs/benchmarks/TABLE.json.
 RECORDED = {
     "workers": {
         "workers": Scope((1, 2, 3, 4, 5, 8, 16), 10, 1),

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Measures two workers with TLS on long links, for docs/benchmarks/distance.md. It needs root."""
+"""Measures two workers with TLS on long links, for docs/benchmarks/network.md. It needs root."""
 
 import argparse
 import importlib

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Times whole trainings by the clock on a long and lossy link, for docs/benchmarks/distance.md. It needs root."""
+"""Times whole trainings by the clock on a long and lossy link, for docs/benchmarks/ggrun.md. It needs root."""
 
 import argparse
 import functools

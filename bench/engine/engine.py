@@ -228,7 +228,8 @@ def measure(args, source):
 
 
 def write_tables():
-    page.update(PAGE, "engine", tables.sections(json.loads(RECORD.read_text())))
+    sections = tables.sections(json.loads(RECORD.read_text()))
+    page.update(PAGE, "engine", {name: sections[name] for name in ("timm", "steps", "memory")})
 
 
 def main():

@@ -83,7 +83,7 @@ def timm(report, step_table):
 
 
 def sections(report, step_table=speedups):
-    """{name of the table: Markdown}, in the order of the page."""
+    """{name of the table: Markdown}."""
     return {"summary": means(report), "timm": timm(report, step_table), "steps": step_table(report),
             "ceilings": ceilings(report), "memory": memory(report)}
 

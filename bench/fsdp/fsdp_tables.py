@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Makes the tables of docs/benchmarks/fsdp.md from the runs of main.py."""
+"""Makes FSDP's tables in docs/benchmarks/ggrun.md from the runs of main.py."""
 
 import importlib
 import itertools

@@ -98,7 +98,7 @@ def main() -> int:
     if not set(options.workers) <= {2, 4, 8}:
         parser.error("--workers must be 2, 4 or 8 machines, so that the ranks share the batch equally")
     os.environ["GOSSIPGRAD_BIN"] = str(options.bin)
-    found = results.Results("fsdp", options, fsdp_tables.tables)
+    found = results.Results("fsdp", "ggrun.md", options, fsdp_tables.tables)
 
     def measure() -> None:
         if reason := net.why_not():

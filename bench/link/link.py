@@ -18,7 +18,7 @@ import perftest  # noqa: E402
 import provenance  # noqa: E402
 
 RECORD = ROOT / "docs/benchmarks/link.json"
-PAGE = RECORD.with_suffix(".md")
+PAGE = RECORD.with_name("network.md")
 OWN = ["grpc-shm", "grpc-unix", "grpc-tcp", "grpc-tls", "raw-tcp"]
 # By the byte transfer layer that each is limited to; vader is shared memory.
 MPI = {"openmpi-shm": "vader", "openmpi-tcp": "tcp"}
@@ -124,7 +124,7 @@ def main():
     parser.add_argument("--transports", help="some only: verbs,ib-write")
     parser.add_argument("--device", default=perftest.device(), help="RDMA device (the first with an active port)")
     parser.add_argument("-o", "--output", choices=["table", "json"], default="table")
-    parser.add_argument("--record", action="store_true", help="write docs/benchmarks/link.json and the table of link.md; needs ggctl")
+    parser.add_argument("--record", action="store_true", help="write docs/benchmarks/link.json and its table in network.md; needs ggctl")
     parser.add_argument("--tables-only", action="store_true", help="write that table from the JSON file; measure nothing")
     args = parser.parse_args()
     if args.tables_only:

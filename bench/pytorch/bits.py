@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The parts in which the link is the limit and the cores are not. docs/benchmarks/shaped.md gives the method."""
+"""The parts in which the link is the limit and the cores are not. README.md gives the method."""
 
 import dataclasses
 import functools
@@ -11,8 +11,6 @@ from parts import DDP, OURS, Benchmark, Figures, Method, Row, show, until_loss
 from recipe import parameters
 
 BITS = 4  # that a link carries for each parameter in the time of a step
-OVERHEAD_BITS = 3  # The part that splits up a job's time has this slower link.
-START_STEPS = 20  # By then a job has tuned itself.
 ROUND_TRIP_MS = 20
 FP16_STEPS, POWER_SGD_STEPS = 5, 7  # that are timed: all are equally long
 # Its fp16 products would fill the cores, so its timed steps are so much longer, on a link as much slower.
@@ -23,7 +21,6 @@ DILOCO_PERIOD = 20  # the shortest whose float32 all-reduce fits into the link
 BURST_BYTES, QUEUE_MS = 3000, 300
 UNPADDED = {"min_step_seconds": 0, "hides_traffic": True}  # so that both rows of a hook share their trainings
 EIGHT = {"workers": 8, "width": 64, "learning_rate": 0.02, "min_step_seconds": 0.3}
-SIXTEEN = {**EIGHT, "workers": 16, "min_step_seconds": 0.6}  # at 0.3 s, two cores would be the limit
 
 FP16 = Method("DDP, fp16 hook", "ddp-fp16")
 FAR = Method(f"the same with TLS and a round trip of {ROUND_TRIP_MS} ms", "gossipgrad")
@@ -100,38 +97,6 @@ class Bits(Benchmark):
 
     def bits(self) -> list[Row]:
         return self._table([self._best(DILOCOS, EIGHT), OURS, FAR], **EIGHT)
-
-    def bits_overhead(self) -> list[Row]:
-        """Splits the time of a default job into its padded steps and what it adds to them."""
-
-        def measure(method: Method, seed: int) -> Figures:
-            job: dict[str, Any] = {**EIGHT, "seed": seed}
-            padding = job["min_step_seconds"]
-            steps = self._sizes.training // 2
-            mbit = OVERHEAD_BITS * parameters(job["width"]) / padding / 1e6
-            link = runs.Link(burst=BURST_BYTES, queue_ms=QUEUE_MS)
-            with runs.started(self._programs, self._recipe(method, steps, **job), {}, mbit, link=link) as run:
-                loss = run.loss()
-                events = [run.events(slot) for slot in range(run.size)]
-                end = max(run.result(f"{slot}.done") for slot in range(run.size))
-                settings = run.tuning()
-            began = max(own[0]["began"] for own in events)
-            tuned = max(own[START_STEPS - 1]["at"] for own in events)
-            trained = max(own[-1]["at"] for own in events)
-            return {
-                "padded": steps * padding,
-                "start": tuned - began - START_STEPS * padding,
-                "later": trained - tuned - (steps - START_STEPS) * padding,
-                "final": end - trained,
-                "seconds": end - began,
-                "loss": loss,
-                "settings": settings,
-            }
-
-        return self._rows([OURS], self._rounds, measure)
-
-    def bits_sixteen(self) -> list[Row]:
-        return self._table([self._best(DILOCOS, EIGHT), OURS, FAR], **SIXTEEN)
 
     def bits_wide(self) -> list[Row]:
         job = {"workers": 8, "width": 256, "learning_rate": 0.004, "min_step_seconds": 0.6}

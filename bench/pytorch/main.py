@@ -127,7 +127,7 @@ def measure(options: argparse.Namespace, cleanup: contextlib.ExitStack) -> dict[
         text = f"{tables.markdown(part, rows)}\n\n{provenance.in_words(sources)}\n\n{note}"
         save(options.out, part, report[part])
         if options.record:
-            page.update(PAGE.with_name("shaped.md") if part.startswith("bits") else PAGE, "pytorch", {part: text})
+            page.update(PAGE.with_name("network.md") if part.startswith("bits") else PAGE, "pytorch", {part: text})
         if options.output == "table":
             print(text, end="\n\n", flush=True)
     if options.output == "json":

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A part's rows as Markdown."""
 
-from bits import BITS, OVERHEAD_BITS
+from bits import BITS
 from parts import MBIT, Row
 
 BITS_COLUMNS = (
@@ -45,19 +45,6 @@ PARTS = {
         ),
     ),
     "bits": (f"Eight workers at {BITS} bits", BITS_COLUMNS),
-    "bits_overhead": (
-        f"Seconds of a job of eight workers at {OVERHEAD_BITS} bits",
-        (
-            ("padded steps", "padded", ".1f"),
-            ("start", "start", ".1f"),
-            ("later steps", "later", ".1f"),
-            ("final average", "final", ".1f"),
-            ("in all", "seconds", ".1f"),
-            ("final loss", "loss", ".3f"),
-            ("tuned to", "settings", "s"),
-        ),
-    ),
-    "bits_sixteen": (f"Sixteen workers at {BITS} bits", BITS_COLUMNS),
     "bits_wide": (f"Eight workers at {BITS} bits, width 256", BITS_COLUMNS),
     "kill": (
         f"Cost of a kill, at {MBIT} Mbit/s",

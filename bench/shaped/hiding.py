@@ -108,7 +108,7 @@ def main() -> int:
     parser.add_argument("--bits", type=float, nargs="+", default=[48, 64], help="of a link, by parameter and step")
     parser.add_argument("--step-seconds", type=float, default=8, help="long steps keep shared cores from counting")
     parser.add_argument("--kinds", nargs="+", choices=NAMES, default=list(NAMES))
-    parser.add_argument("--record", action="store_true", help="write the table to docs/benchmarks/shaped.md")
+    parser.add_argument("--record", action="store_true", help="write the table to docs/benchmarks/network.md")
     parser.add_argument("--bin", type=pathlib.Path, default=ROOT / "build/release/bin", help=argparse.SUPPRESS)
     args = parser.parse_args()
     if not 2 <= args.workers <= 200 or min(*args.bits, args.step_seconds) <= 0:
@@ -124,7 +124,7 @@ def main() -> int:
         return 3 if isinstance(error, net.Unavailable) else 1
     print(text)
     if args.record:
-        page.update(ROOT / "docs/benchmarks/shaped.md", "hiding", {"hiding": text})
+        page.update(ROOT / "docs/benchmarks/network.md", "hiding", {"hiding": text})
     return 0
 
 

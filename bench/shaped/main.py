@@ -37,7 +37,7 @@ from harness import cluster, net  # noqa: E402
 FLOOR = "none"
 PEER = tables.PEER
 RECORD = ROOT / "docs/benchmarks/shaped.json"
-PAGE = ROOT / "docs/benchmarks/shaped.md"
+PAGE = ROOT / "docs/benchmarks/scale.md"
 METHODS = ["allreduce", "allreduce-layerwise", "reduce-scatter", "cocod", "gosgd", "gossip-grad"]
 EQUAL_LOAD_METHODS = ["gossip-grad", "allreduce", "allreduce-layerwise"]
 STEPS = 100
@@ -72,7 +72,7 @@ def parse(words=None):
     parser.add_argument("--record", action="store_true",
                         help="replace the results of the same kind in docs/benchmarks/shaped.json, and write the tables")
     parser.add_argument("--tables-only", action="store_true",
-                        help="write the tables of docs/benchmarks/shaped.md from the JSON file beside it; measure nothing")
+                        help="write the tables of docs/benchmarks/scale.md from the JSON file beside it; measure nothing")
     parser.add_argument("-o", dest="output", choices=["json", "table"], default="table")
     args = parser.parse_args(words)
     args.room = max(args.workers)

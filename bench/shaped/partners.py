@@ -21,7 +21,7 @@ import testbed  # noqa: E402
 from harness import cluster, net  # noqa: E402
 
 SCRIPT = ROOT / "bench/distance/padded.py"
-PAGE = ROOT / "docs/benchmarks/shaped.md"
+PAGE = ROOT / "docs/benchmarks/scale.md"
 GOAL = 1.1
 GOSSIP = "gossip-grad"
 ALLREDUCE = "allreduce"
@@ -94,7 +94,7 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--mtu", type=int, default=1500, help="of each link")
     parser.add_argument("--tcp", default="cubic", help="congestion control")
     parser.add_argument("--rounds", type=int, default=1, help="interleaved timings; medians count")
-    parser.add_argument("--record", action="store_true", help="write the table to docs/benchmarks/shaped.md")
+    parser.add_argument("--record", action="store_true", help="write the table to docs/benchmarks/scale.md")
     parser.add_argument("-o", "--output", choices=["table", "json"], default="table")
     parser.add_argument("--bin", type=pathlib.Path, default=ROOT / "build/release/bin", help=argparse.SUPPRESS)
     args = parser.parse_args()

@@ -28,7 +28,8 @@ from harness import cluster, net  # noqa: E402
 
 JOB = pathlib.Path(__file__).with_name("job.yaml")
 RECORD = ROOT / "docs/benchmarks/simulate.json"
-PAGE = ROOT / "docs/benchmarks/simulate.md"
+PAGE = ROOT / "docs/benchmarks/scale.md"
+DETAILS = ROOT / "bench/simulate/README.md"
 GOAL = 0.15
 # The MLP computes little, so that links bound it on shared cores too. LeNet computes about as long as it sends.
 BATCHES = {"mlp": 16, "lenet": 256}
@@ -168,7 +169,7 @@ def compare(ggctl: pathlib.Path, record: Row) -> Row:
     return {"network": predictor.network, "compute_seconds": alone, "results": rows}
 
 
-def table(comparison: Row, sources: list[Row]) -> str:
+def table(comparison: Row) -> str:
     lines = [
         "| workers | algorithm | model | encoding | Mbit/s | round trip, ms | measured, ms | predicted, ms | error |",
         "| --- " * 9 + "|",
@@ -179,22 +180,26 @@ def table(comparison: Row, sources: list[Row]) -> str:
         cells += [f"{1e3 * row[key]:.1f}" for key in ("measured_seconds", "predicted_seconds")]
         cells.append(f"{row['error']:+.1%}" + (" (miss)" if abs(row["error"]) > GOAL else ""))
         lines.append("| " + " | ".join(map(str, cells)) + " |")
+    return "\n".join(lines)
+
+
+def summary(comparison: Row, sources: list[Row]) -> str:
     errors = sorted(abs(row["error"]) for row in comparison["results"])
     alone = " and ".join(f"{1e3 * time:.1f} ms ({model})" for model, time in comparison["compute_seconds"].items())
     fitted = ", ".join(f"`{field}` {value:.0%}" for field, value in comparison["network"].items())
-    summary = (
+    text = (
         f"{sum(error <= GOAL for error in errors)} of {len(errors)} predictions are within {GOAL:.0%}. The median "
         f"error is {errors[len(errors) // 2]:.1%} and the largest {errors[-1]:.1%}. Calibration gave {fitted}, "
         f"and compute times of {alone}."
     )
-    return "\n\n".join(["\n".join(lines), provenance.paragraph(summary), provenance.in_words(sources)])
+    return f"{provenance.paragraph(text)}\n\n{provenance.in_words(sources)}"
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(
         prog="scripts/bench simulate", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("--record", action="store_true", help="write the timings and the table to docs/benchmarks")
+    parser.add_argument("--record", action="store_true", help="write the timings to docs/benchmarks, and update the tables")
     parser.add_argument("--recorded", action="store_true", help="measure nothing: predict the recorded timings")
     parser.add_argument("-o", "--output", choices=["table", "json"], default="table")
     parser.add_argument(
@@ -217,10 +222,12 @@ def main() -> int:
         if args.record:
             page.replace_file(RECORD, json.dumps(record, indent=1) + "\n")
     comparison = compare(args.bin / "ggctl", record)
-    text = table(comparison, record["sources"])
+    rows = table(comparison)
+    text = summary(comparison, record["sources"])
     if args.record:
+        page.update(DETAILS, "simulate", {"predictions": rows})
         page.update(PAGE, "simulate", {"validation": text})
-    print(json.dumps(comparison, indent=1) if args.output == "json" else text)
+    print(json.dumps(comparison, indent=1) if args.output == "json" else f"{rows}\n\n{text}")
     return int(any(abs(row["error"]) > GOAL for row in comparison["results"]))
 
 

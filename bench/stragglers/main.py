@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What slow, frozen or unequal workers cost a job in pace and accuracy.
 
-docs/benchmarks/stragglers.md has the method. Exit codes: 0 all measured, 1 some were not, 2 the command line is wrong,
+docs/benchmarks/faults.md has the method. Exit codes: 0 all measured, 1 some were not, 2 the command line is wrong,
 130 interrupted.
 """
 
@@ -28,7 +28,7 @@ audit, ledger, logs, results, target = map(importlib.import_module, ("audit", "l
 
 Run = dict[str, Any]
 FAULTS = {"slow": (0.08, 0.02), "freeze": (2.0, 3.0)}  # seconds stopped, then running
-MODES = {"defaults": {}, "lock-step": {"exchange.adaptive_deadline": "false"}}
+MODES = {"defaults": {}, "equal-batches": {"exchange.adaptive_deadline": "false"}}
 # Seconds. The two under the fault are whole cycles of either fault.
 WARM_UP, BEFORE, SETTLING, DURING, AFTER = 2, 5, 5, 10, 8
 TIMEOUT_SECONDS = 1800
@@ -269,7 +269,7 @@ def main() -> int:
     options = parser.parse_args()
     if min(options.workers) < 2:
         parser.error("--workers must be at least 2")
-    saved = results.Results("stragglers", options, tables)
+    saved = results.Results("stragglers", "faults.md", options, tables)
 
     def measure() -> None:
         for case in filter(saved.lacks, cases(options)):
