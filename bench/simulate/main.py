@@ -199,7 +199,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(
         prog="scripts/bench simulate", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("--record", action="store_true", help="write the timings to docs/benchmarks, and update the tables")
+    parser.add_argument("--record", action="store_true", help="write the timings to docs/benchmarks, with their tables")
     parser.add_argument("--recorded", action="store_true", help="measure nothing: predict the recorded timings")
     parser.add_argument("-o", "--output", choices=["table", "json"], default="table")
     parser.add_argument(
