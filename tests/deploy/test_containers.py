@@ -77,7 +77,7 @@ class AsProcesses(DeployTest):
             self.run_to_end("ggctl", "certs", "issue", "certs", "--role", role, "--name", role)
         self.environment["GGCTL_TLS"] = str(self.folder / "certs/admin")
         ports = dict(zip(("7070", "7071", "7081"), free_ports(3), strict=True))
-        guide = (ROOT / "docs/deploying.md").read_text().replace("\\\n", "")
+        guide = (ROOT / "deploy/images/README.md").read_text().replace("\\\n", "")
         for name, options, command in re.findall(r"docker run .*--name (\w+)(.*) (gg-.*)", guide):
             self.start_container(name, shlex.split(command), dict(re.findall(r"--env (\w+)=(\S+)", options)), ports)
         self.assert_jobs_are_confined(ports["7070"])

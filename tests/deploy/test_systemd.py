@@ -7,6 +7,7 @@ import subprocess
 
 from helpers import BIN, ROOT, DeployTest, processes_with, wait_for
 
+GUIDE = ROOT / "deploy/systemd/README.md"
 UNITS = sorted((ROOT / "deploy/systemd").glob("*.service"))
 
 
@@ -106,7 +107,7 @@ class UnderSystemd(DeployTest):
     def test_the_mounts_of_the_guide_bring_data_and_take_models(self):
         if not pathlib.Path("/usr/share/datasets/fashion-mnist").exists():
             self.skipTest("the data set is not installed: scripts/install-deps data")
-        mounts = re.search(r"```ini\n(.*?)```", (ROOT / "docs/deploying.md").read_text(), re.DOTALL)[1]
+        mounts = re.search(r"```ini\n(.*?)```", GUIDE.read_text(), re.DOTALL)[1]
         self.restart_worker('mount -t tmpfs tmpfs /mnt; install -d -o gossipgrad /mnt/checkpoints; '
                             'echo "$1" > /run/units/gossipgrad-worker.service.d/mounts.conf', mounts)
         self.submit("real", "data.format=idx", "data.path=/var/lib/gossipgrad/worker/data/fashion-mnist", "train.max_steps=2",
@@ -116,7 +117,7 @@ class UnderSystemd(DeployTest):
     def test_the_wrapper_of_the_guide_keeps_the_keys_from_scripts(self):
         """The script never joins, so its job fails after it has written down what it can read."""
         self.needs("bwrap")
-        guide = (ROOT / "docs/security.md").read_text()
+        guide = GUIDE.read_text().partition("## A sandbox for scripts")[2]
         wrapper, settings = (re.search(rf"```{kind}\n(.*?)```", guide, re.DOTALL)[1] for kind in ("sh", "ini"))
         files = ["/etc/passwd", "/etc/gossipgrad/tls/worker/tls.key", "/etc/gossipgrad/tls/coordinator/tls.key"]
         script = 'for file; do ! grep -qs . "$file" || echo "$file"; done >/var/lib/gossipgrad/worker/$0'

@@ -30,8 +30,9 @@ def until(condition, what, seconds=180):
 
 
 def from_guide(part):
-    """The one command of the guide that contains `part`."""
-    (command,) = (line for line in re.findall(r"^    \w+\$ (.*)", GUIDE.read_text(), re.MULTILINE) if part in line)
+    """The one command of the guide, or of the page on mounted buckets, that contains `part`."""
+    text = GUIDE.read_text() + (ROOT / "docs/deploying.md").read_text()
+    (command,) = (line for line in re.findall(r"^    \w+\$ (.*)", text, re.MULTILINE) if part in line)
     return command
 
 
