@@ -103,7 +103,7 @@ coordinator:
     # -- Port for ggctl and workers
     # @schema {$ref: port}
     grpc: 7070
-    # -- Port of /metrics, /livez and /readyz
+    # -- Plain HTTP port of /livez, /readyz and /metrics. Without TLS, it also serves the live page, with all jobs and all that their scripts print, to whoever reaches it. With TLS, it has no page of jobs, and /metrics answers other Pods only with `monitoring.scrape.enabled` or --public-metrics
     # @schema {$ref: port}
     http: 7071
   service:
@@ -261,7 +261,7 @@ worker:
   # -- Your own image for the workers, as a full reference; it needs gg-worker on its PATH. Empty = `image`
   # @schema {pattern: '^([a-z0-9][A-Za-z0-9_./:@-]*)?$'}
   image: ""
-  # -- Run script jobs. Every submitter can then run code in the Pods and read the workers' TLS key
+  # -- Run script jobs. Every submitter can then run code in the Pods, and read the workers' TLS key on nodes without Landlock (Linux 5.19)
   # @schema {added: true}
   allowScripts: false
   # -- Size of /dev/shm, through which DataLoader workers pass batches; what is used counts as memory (with `allowScripts` only)

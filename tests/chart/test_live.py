@@ -82,7 +82,7 @@ def on_free_ports(profile, *flags):
 
 
 def certificates(folder):
-    """Those that docs/kubernetes.md makes."""
+    """Those that helm/gossipgrad/README.md makes."""
     def ggctl(*arguments):
         subprocess.run([BIN / "ggctl", "certs", *arguments], check=True, capture_output=True, cwd=folder)
     ggctl("init", "certs")
@@ -130,7 +130,7 @@ def test_only_workers_that_allow_it_start_a_script(profile, runs, tmp_path):
 
 def test_the_first_job_of_the_documents_trains(tmp_path):
     """Shorter, and on one worker, since all Pods have one address here."""
-    first, = {tuple(command[1:]) for command in commands_of("docs/kubernetes-pool.md")
+    first, = {tuple(command[1:]) for command in commands_of("docs/kubernetes.md")
               if command[:2] == ["ggctl", "submit"] and "data.format=synthetic" in command}
     objects = on_free_ports("minimal")
     with Node(objects, tmp_path) as node:

@@ -70,7 +70,7 @@ def test_the_pods_of_helm_test_call_ggctl_as_it_is(profile, tmp_path):
             parses(arguments, tmp_path)
 
 
-@pytest.mark.parametrize("document", ["docs/kubernetes.md", "docs/kubernetes-pool.md", "helm/gossipgrad/README.md", "helm/gossipgrad-run/README.md"])
+@pytest.mark.parametrize("document", ["docs/kubernetes.md", "helm/gossipgrad/README.md", "helm/gossipgrad-run/README.md"])
 def test_commands_of_the_documents_are_understood(document, monkeypatch):
     monkeypatch.chdir(ROOT)
     tried = 0

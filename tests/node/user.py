@@ -16,12 +16,12 @@ from chart import BIN, ROOT, TOOLS
 from processes import PATIENCE
 
 REGISTRY = "registry.example.com"  # tests/node/images gives the images this prefix.
-GUIDES = [ROOT / "docs/kubernetes.md", ROOT / "docs/kubernetes-pool.md"]
+GUIDE = ROOT / "docs/kubernetes.md"
 
 
 def guide(words: str) -> str:
-    """Returns the one block of commands in the guides that contains these words."""
-    blocks = [block for page in GUIDES for block in re.findall(r"\n\n((?:    .*\n)+)", page.read_text())]
+    """Returns the one block of commands in the guide that contains these words."""
+    blocks = re.findall(r"\n\n((?:    .*\n)+)", GUIDE.read_text())
     (block,) = [block for block in blocks if words in block]
     return textwrap.dedent(block).strip()
 
