@@ -54,12 +54,12 @@ nav:
   - Train:
       - README.md
       - install.md
-      - A built-in job: [built-in.md, own-data.md, own-model.md]
       - A script that gossips:
-          - Trainer, Lightning, Accelerate: frameworks.md
           - Your own loop: pytorch.md
+          - Trainer, Lightning, Accelerate: frameworks.md
           - rented-machines.md
           - Tutorial: tutorial.md
+      - A built-in job: [built-in.md, own-data.md, own-model.md]
       - An unchanged program: ggrun.md
       - how-it-works.md
       - limits.md
@@ -67,12 +67,12 @@ nav:
       - Examples: repository/examples/README.md
   - Operate:
       - Other ways to launch:
-          - Slurm: slurm.md
+          - launchers.md
           - Kubernetes: kubernetes.md
-          - Kubernetes pool: kubernetes-pool.md
           - Kustomize: repository/deploy/kustomize/README.md
           - deploying.md
-          - torchrun and srun: torchrun.md
+          - systemd: repository/deploy/systemd/README.md
+          - Containers: repository/deploy/images/README.md
       - security.md
       - checkpoints.md
       - bucket.md
@@ -86,20 +86,17 @@ nav:
       - troubleshooting.md
       - slow-jobs.md
       - reference/long-links.md
-      - runbooks.md
+      - Alerts: repository/deploy/monitoring/runbooks.md
       - Report a vulnerability: repository/SECURITY.md
   - Reference:
       - python.md
       - reference/script-rules.md
-      - reference/adapter-rules.md
       - reference/ggrun-rules.md
-      - guesses.md
+      - reference/ddp-saves.md
       - job-file.md
       - ggctl.md
-      - reference/uploads.md
-      - reference/collectives.md
       - environment.md
-      - metrics.md
+      - Metrics: repository/deploy/monitoring/metrics.md
       - page.md
       - Helm values: repository/helm/gossipgrad/README.md
       - Helm values of a run: repository/helm/gossipgrad-run/README.md
@@ -108,9 +105,6 @@ nav:
           - algorithms/gossip-grad.md
           - algorithms/sign-mean.md
           - algorithms/coded.md
-          - algorithms/collective.md
-          - algorithms/peer-to-peer.md
-          - algorithms/hybrid.md
           - algorithms/outer-optimizers.md
           - algorithms/schedules.md
           - algorithms/encodings.md
@@ -127,31 +121,16 @@ nav:
       - Changelog: repository/CHANGELOG.md
   - Benchmarks:
       - benchmarks/README.md
-      - benchmarks/ggrun.md
-      - benchmarks/gpu-codec.md
-      - benchmarks/fsdp.md
       - benchmarks/pytorch.md
-      - benchmarks/frameworks.md
       - benchmarks/quality.md
-      - benchmarks/convergence.md
-      - benchmarks/stragglers.md
       - benchmarks/faults.md
-      - benchmarks/shaped.md
+      - benchmarks/network.md
+      - benchmarks/ggrun.md
+      - benchmarks/checkpoints.md
       - benchmarks/scale.md
-      - benchmarks/link.md
-      - benchmarks/distance.md
       - benchmarks/engine.md
-      - benchmarks/accuracy.md
-      - benchmarks/simulate.md
-      - benchmarks/files.md
       - benchmarks/build.md
   - Maintainers:
       - Contributing: repository/CONTRIBUTING.md
       - Architecture: repository/ARCHITECTURE.md
-      - design.md
-      - protocols.md
-      - formats/script-protocol.md
-      - formats/fresh-messages.md
-      - formats/coded-gradients.md
-      - formats/store.md
       - Tests: repository/tests/README.md

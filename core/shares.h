@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Divides the samples of a step among workers of unequal speed (docs/design.md#shares). The
+// Divides the samples of a step among workers of unequal speed (core/README.md#shares). The
 // coordinator only says how fast the workers are. Every worker then computes the same division, and
 // the coordinator computes it too, to see what other shares would gain.
 // Thread-safety: values and pure functions.

@@ -2,7 +2,7 @@
 //
 // Mutex, MutexLock and CondVar over the standard library, with clang's thread-safety annotations.
 // Not absl::Mutex: distributions ship Abseil without ThreadSanitizer instrumentation, which then sees no
-// happens-before edge through it and reports races that are not there (docs/design.md#threads).
+// happens-before edge through it and reports races that are not there (worker/README.md#threads).
 // Thread-safety: thread-safe.
 #ifndef GOSSIPGRAD_CORE_SYNC_H_
 #define GOSSIPGRAD_CORE_SYNC_H_

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The part of a snapshot that follows the store: an archive of the CA and the stored files
-// (docs/formats/store.md#snapshots).
+// (coordinator/store/README.md#snapshots).
 // Thread-safety: one call at a time for a store. Errors: as in artifact.h.
 #ifndef GOSSIPGRAD_FILES_BACKUP_H_
 #define GOSSIPGRAD_FILES_BACKUP_H_

@@ -33,7 +33,7 @@ std::string ReadNext(std::istream& file, size_t bytes) {
   return data;
 }
 
-// A new store has its header only in its write-ahead log (docs/formats/store.md).
+// A new store has its header only in its write-ahead log (coordinator/store/README.md).
 bool IsStoreFile(const fs::path& path) {
   constexpr size_t kHeaderInLog = 56;
   constexpr size_t kApplicationIdInHeader = 68;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A stored directory is a list of files, and each file is a list of the hashes of its blocks
-// (docs/protocols.md#file-transfers). A block is stored and sent once, whichever files contain it.
+// (files/README.md#file-transfers). A block is stored and sent once, whichever files contain it.
 // Thread-safety: pure functions. Errors: kDataLoss.
 #ifndef GOSSIPGRAD_FILES_FILE_LIST_H_
 #define GOSSIPGRAD_FILES_FILE_LIST_H_

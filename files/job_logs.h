@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The logs that a coordinator keeps: for each job the first segment and the newest ones
-// (docs/formats/store.md#files).
+// (coordinator/store/README.md#files).
 // Thread-safety: thread-safe. Append syncs nothing, and waits for no transfer.
 #ifndef GOSSIPGRAD_FILES_JOB_LOGS_H_
 #define GOSSIPGRAD_FILES_JOB_LOGS_H_

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The artifacts that a coordinator keeps (docs/formats/store.md#files). Their lists are in a directory,
+// The artifacts that a coordinator keeps (coordinator/store/README.md#files). Their lists are in a directory,
 // and their blocks there or in a bucket. It knows nothing of rights.
 // Thread-safety: thread-safe. Calls wait for the disk, so the coordinator's loop makes none but
 // TokenOf.

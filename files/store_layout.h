@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Where the artifacts lie in a coordinator's directory, and how one is read and written there
-// (docs/formats/store.md#files).
+// (coordinator/store/README.md#files).
 // Thread-safety: pure functions but for the files. Errors: as in artifact.h.
 #ifndef GOSSIPGRAD_FILES_STORE_LAYOUT_H_
 #define GOSSIPGRAD_FILES_STORE_LAYOUT_H_

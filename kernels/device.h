@@ -133,7 +133,7 @@ struct AdamParams {
   bool decoupled_decay = false;
   const float* gate = nullptr;  // as in SgdParams
   // The second moment is that of the mean gradient of so many workers, as estimated from the first:
-  // it collects (d^2 + (workers - 1) m^2) / workers. At least 1. docs/design.md#adam.
+  // it collects (d^2 + (workers - 1) m^2) / workers. At least 1. python/README.md#adam.
   double workers = 1;
 };
 

@@ -2,7 +2,7 @@
 //
 // The scale of the loss for training in fp16, whose smallest numbers most gradients are below: the gradient of the loss is
 // multiplied by it, gradients of parameters are divided by it. It lies in memory of the device, which reads and changes it
-// in its own order of work, so that no step waits for it (docs/design.md#loss-scaling).
+// in its own order of work, so that no step waits for it (worker/README.md#loss-scaling).
 // The rule is that of PyTorch's torch.amp.GradScaler.
 // Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_KERNELS_LOSS_SCALE_H_

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Where the compute threads of workers run and their memory lies: decisions, which platform/placed_thread.h
-// carries out. docs/engine.md#cpu-placement says what users see of it, docs/design.md#cpu-pinning why.
+// carries out. docs/engine.md#cpu-placement says what users see of it, platform/README.md#cpu-pinning why.
 // Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_PLATFORM_PLACEMENT_H_
 #define GOSSIPGRAD_PLATFORM_PLACEMENT_H_

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The catalogue of metrics as a page for people: what docs/metrics.md holds.
+// The catalogue of metrics as a page for people: what deploy/monitoring/metrics.md holds.
 // Thread-safety: a pure function.
 #ifndef GOSSIPGRAD_TELEMETRY_METRICS_MARKDOWN_H_
 #define GOSSIPGRAD_TELEMETRY_METRICS_MARKDOWN_H_

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Converts the rows of a store of schema 1, which releases 0.1.0 to 0.6.0 wrote, to schema 2
-// (docs/formats/store.md#migration). The readers of events and histories know only schema 2.
+// (coordinator/store/README.md#migration). The readers of events and histories know only schema 2.
 // Bytes that cannot be parsed are returned as they are, so that their reader reports them.
 // Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_COORDINATOR_STORE_MIGRATION_H_

@@ -7,7 +7,7 @@
 //   scope   where its series live: "job" on a worker, for one job | "worker" | "coordinator" | "both" daemons
 // A worker's series also carry `worker`, those of a job `train_job`. No label may be called job, instance, pod, namespace,
 // node, container, service or endpoint: those belong to the scraper. No label names a pair of workers.
-// To add a metric: one line here and one call to MetricSink. docs/metrics.md is generated from this table.
+// To add a metric: one line here and one call to MetricSink. deploy/monitoring/metrics.md is generated from this table.
 #ifndef GOSSIPGRAD_CORE_METRICS_CATALOGUE_H_
 #define GOSSIPGRAD_CORE_METRICS_CATALOGUE_H_
 

@@ -124,7 +124,7 @@ void CheckHypercube(const JobSpec& spec, std::vector<FieldError>& out) {
   }
 }
 
-// Nothing pulls replicas together that share only gradients. docs/benchmarks/convergence.md#ablations.
+// Nothing pulls replicas together that share only gradients. docs/benchmarks/quality.md#ablations.
 bool DivergesWithGradients(const JobSpec& spec) {
   const ExchangePlan plan = PlanOf(spec.exchange);
   return plan.partner_gradients && !plan.grouped && spec.exchange.average_every <= 0 &&

@@ -157,7 +157,7 @@ struct ExchangeSpec {
 };
 
 // How one view of a job departs from its spec, as the coordinator has decided from what the workers
-// measure. Empty values leave the job's. docs/protocols.md#tuning.
+// measure. Empty values leave the job's. coordinator/state/tuning/README.md#tuning.
 struct ExchangeTuning {
   static constexpr int64_t kFullShare = 1024;
   // By rank, 1 .. kFullShare: the speeds by which a step's samples are divided (core/shares.h).

@@ -2,7 +2,7 @@
 //
 // The one table of everything a job can say: path, type, unit, default, range and help text of each
 // field of JobSpec. The job file reader, `--set`, `ggctl explain`, docs/job-file.md and the
-// validation all go by it (docs/design.md#the-job-file). To add a field: a member in job_spec.h and
+// validation all go by it (core/README.md#the-job-file). To add a field: a member in job_spec.h and
 // one entry in schema_{data,training,cluster}.cc. Paths are written as in the job file:
 // "metadata.name", "spec.exchange.schedule". Thread-safety: pure functions over immutable data.
 #ifndef GOSSIPGRAD_CORE_SPEC_SCHEMA_H_

@@ -258,7 +258,7 @@ class Checker {
       if (!HasScheme(std::get<std::string>(GetField(*FindField(path), spec_)))) continue;
       Add(path, "must be a path on the workers, not a URL",
           "mount the bucket there, or let the coordinator keep the files: see "
-          "docs/rented-machines.md");
+          "docs/deploying.md#a-mounted-bucket");
     }
     const CheckpointSpec& checkpoint = spec_.checkpoint;
     if (checkpoint.upload && checkpoint.folder.empty() && !spec_.script.ddp) {

@@ -12,5 +12,5 @@ network:
   bandwidth: 1 Gbit/s         # of each host, in each direction
   latency: 200 us             # one way: half of what ping shows
   message_overhead: 20 us
-  switch_cost: 52%            # what changing partners cost over TCP in docs/benchmarks/simulate.md
+  switch_cost: 52%            # what changing partners cost over TCP in bench/simulate/README.md
   collision_cost: 131%

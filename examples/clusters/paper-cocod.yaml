@@ -1,5 +1,5 @@
 # Shen et al., arXiv 1906.12043: ResNet-18 and VGG-16 on 16 GTX 1080 Ti GPUs.
-# The abstract gives only that. All else is our assumption; see docs/benchmarks/simulate.md.
+# The abstract gives only that. All else is our assumption; see bench/simulate/README.md.
 workers: 16
 workers_per_host: 4
 model:

@@ -1,5 +1,5 @@
 # Das et al., arXiv 1602.06709: 16 AWS nodes on Ethernet.
-# Model, batch, speed and network are our assumptions; see docs/benchmarks/simulate.md.
+# Model, batch, speed and network are our assumptions; see bench/simulate/README.md.
 workers: 16
 model:
   name: vgg-a

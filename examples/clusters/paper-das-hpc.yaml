@@ -1,5 +1,5 @@
 # Das et al., arXiv 1602.06709: VGG-A with a global batch of 512 on 128 CPU nodes.
-# Speed and network are our assumptions; see docs/benchmarks/simulate.md.
+# Speed and network are our assumptions; see bench/simulate/README.md.
 workers: 128
 model:
   name: vgg-a

@@ -1,5 +1,5 @@
 # Daily et al., arXiv 1803.05880: ResNet-50 on 128 P100 GPUs with InfiniBand.
-# The abstract gives only that. All else is our assumption; see docs/benchmarks/simulate.md.
+# The abstract gives only that. All else is our assumption; see bench/simulate/README.md.
 workers: 128
 workers_per_host: 4
 model:

@@ -55,7 +55,7 @@ class Fabric {
   void Share(std::vector<Flow>& flows) const;
 
   // The factor on a message's time for a sender that takes `partners` partners in turn. An empirical
-  // rule for TCP (docs/benchmarks/simulate.md).
+  // rule for TCP (bench/simulate/README.md).
   double SwitchFactor(int partners, bool paced) const;
 
   // From the moment when the last member starts, by the workers' own plans. kInvalidArgument: there

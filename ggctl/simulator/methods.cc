@@ -27,7 +27,7 @@
 namespace gg::simulator {
 namespace {
 
-constexpr double kPacedBytes = 16 << 10;  // docs/protocols.md#pacing
+constexpr double kPacedBytes = 16 << 10;  // worker/exchange/README.md#pacing
 constexpr Window kBlocking = {}, kWholeRound = {.before_end = 1};
 
 // From the end of a bucket's backward pass to the start of its next forward pass.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // One exchange algorithm on one number of workers: what it sends, when it waits, and what a failure
-// costs it. docs/simulate.md#the-model has the rules and what they leave out.
+// costs it. ggctl/simulator/README.md#the-model has the rules and what they leave out.
 // Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_GGCTL_SIMULATOR_METHODS_H_
 #define GOSSIPGRAD_GGCTL_SIMULATOR_METHODS_H_

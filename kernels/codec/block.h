@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Rotates, rounds and packs one block of 256 values (docs/formats/coded-gradients.md#blocks). The
+// Rotates, rounds and packs one block of 256 values (kernels/codec/README.md#blocks). The
 // loops have no branches, so that the compiler vectorises them for any width.
 // Source of the unbiased scale: DRIVE and EDEN (arXiv 2105.08339, 2108.08842).
 // Thread-safety: pure functions.

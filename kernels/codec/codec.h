@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The CPU kernels of the gradient codec, which docs/formats/coded-gradients.md specifies. They have
+// The CPU kernels of the gradient codec, which kernels/codec/README.md specifies. They have
 // C linkage, because the Python package calls them.
 //
 // Ownership: all memory is borrowed for the call, which takes 530 KB of stack and no heap.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What gossipgrad.export_onnx writes into a file's metadata, because ONNX cannot say it: how PyTorch
-// trains each tensor of the model (docs/formats/onnx.md#the-training-record). Names are those of
+// trains each tensor of the model (model/onnx/README.md#the-training-record). Names are those of
 // initializers.
 // Thread-safety: values and pure functions.
 // Errors: kInvalidArgument says which name does not fit the file, and what to do.

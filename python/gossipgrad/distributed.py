@@ -3,7 +3,7 @@
 
 Compression adds noise whose mean is zero, so keep torch's functions for weights, activations and metrics. Every rank
 of the group must make the same calls in the same order, with the same shapes. The first call waits for all of them.
-The manual is docs/reference/collectives.md.
+The manual is docs/reference/ggrun-rules.md#hand-written-collectives.
 
 Raises:
     LaunchError: GOSSIPGRAD_DDP or GOSSIPGRAD_BITS has an invalid value.

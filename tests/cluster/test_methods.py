@@ -9,7 +9,7 @@ import unittest
 from gg_cluster import BIN, LOCK_STEP, ClusterTest, CTest
 
 # What a method needs for a job of a few steps to learn as the others do. With its own period cocod learns or does not, by the order in which
-# messages come (docs/algorithms/collective.md#cocod).
+# messages come (worker/exchange/algorithms/README.md#cocod).
 SETTINGS = {"cocod": ["exchange.period=2"], "gosgd": ["exchange.push_probability=0.5"], "none": ["exchange.final_average=false"]}
 SETTINGS["hybrid"] = ["exchange.group_size=1"]  # one group of three cannot lose a worker; test_hybrid.py splits layers
 

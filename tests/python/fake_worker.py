@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A strict worker in a thread. It follows docs/formats/script-protocol.md, with real sockets and shared memory."""
+"""A strict worker in a thread. It follows worker/script/protocol/README.md, with real sockets and shared memory."""
 
 import contextlib
 import json

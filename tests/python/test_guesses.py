@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the package guesses about a script, and the arguments that override it (docs/guesses.md)."""
+"""What the package guesses about a script, and the arguments that override it."""
 
 import json
 import textwrap

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What workers compare before the first step (docs/guesses.md#workers-that-differ)."""
+"""What workers compare before the first step (docs/reference/script-rules.md#workers-that-differ)."""
 
 import multiprocessing
 import os

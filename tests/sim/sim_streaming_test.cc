@@ -39,7 +39,7 @@ bool IsFragment(const Tag& tag) {
          tag.block != Inflight::kAdmission;
 }
 
-// All replicas in double precision, from the formulas of docs/algorithms/gossip-grad.md.
+// All replicas in double precision, from the formulas of worker/exchange/algorithms/README.md.
 class StreamingOracle {
  public:
   using Replicas = std::vector<std::vector<double>>;  // [rank][place in the arena]

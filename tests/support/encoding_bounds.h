@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What the tests of encodings share: how much an encoding may lose, from docs/algorithms/encodings.md, and models as
+// What the tests of encodings share: how much an encoding may lose, from worker/wire/README.md, and models as
 // vectors of doubles.
 //
 // Thread-safety: pure functions.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The trajectory of a whole cluster of SimWorkers, computed in one place, in double precision and
-// straight from the formulae of docs/algorithms/gossip-grad.md: no units, no messages, no buffers,
+// straight from the formulae of worker/exchange/algorithms/README.md: no units, no messages, no buffers,
 // no waiting.
 //
 // Thread-safety: thread-compatible.

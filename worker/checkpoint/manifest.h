@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What belongs to a replica in a checkpoint beside its tensors: where the run stands, and the files with their checksums. JSON, with a
-// checksum of its own (docs/formats/checkpoints.md).
+// checksum of its own (worker/checkpoint/README.md).
 // Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_WORKER_CHECKPOINT_MANIFEST_H_
 #define GOSSIPGRAD_WORKER_CHECKPOINT_MANIFEST_H_

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The outer optimizer's state as one more file of a replica, whatever its workload is
-// (docs/formats/checkpoints.md).
+// (worker/checkpoint/README.md).
 // Thread-safety: for the training thread, between steps. Errors name the path, or are the device's.
 #ifndef GOSSIPGRAD_WORKER_CHECKPOINT_OUTER_STATE_H_
 #define GOSSIPGRAD_WORKER_CHECKPOINT_OUTER_STATE_H_

@@ -80,7 +80,7 @@ absl::StatusOr<std::vector<CollectivePhase>> PlanCollective(CollectiveOp op,
 std::vector<bool> RanksBehind(CollectiveOp op, CollectiveAlgorithm algorithm, int size, Rank rank,
                               size_t count, size_t phase);
 
-// The algorithm for vectors of `bytes` between `size` ranks. docs/algorithms/collective.md says how
+// The algorithm for vectors of `bytes` between `size` ranks. worker/exchange/algorithms/README.md#methods-that-average-over-all-workers says how
 // the bounds were found.
 CollectiveAlgorithm ChooseCollective(CollectiveOp op, int size, size_t bytes);
 

@@ -9,7 +9,7 @@
 //
 // With an encoding (worker/wire) what a rank sends is also what it goes on with, so that all ranks end
 // with the same bits: values are rounded each time that they are sent, added in fp32, and copied as
-// they are. docs/algorithms/encodings.md.
+// they are. worker/wire/README.md.
 //
 // Thread-safety: thread-safe. What values() points to belongs to the run until Await has said OK.
 #ifndef GOSSIPGRAD_WORKER_COLLECTIVE_RUN_H_

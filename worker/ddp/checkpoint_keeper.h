@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Keeps the checkpoints of an unchanged DDP program at the coordinator, up to the save that it writes
-// while it ends (docs/protocols.md#checkpoints-of-ddp-programs). The members copy their files only when
+// while it ends (docs/reference/ddp-saves.md). The members copy their files only when
 // those of all machines are complete at one moment, so a checkpoint never mixes two saves. Without
 // spec.checkpoint.upload, they only report each save.
 // Thread-safety: for the job thread. It watches and uploads on threads of its own.

@@ -2,7 +2,7 @@
 //
 // Programs that save in shards expect a shared disk, on which rank 0 renames, copies or links a directory
 // for all. This finds what rank 0 has done, and repeats it with each other machine's files
-// (docs/protocols.md#a-shared-disk-without-one). rotation.h does the same for deletions.
+// (docs/reference/ddp-saves.md#a-shared-disk-without-one). rotation.h does the same for deletions.
 // Thread-safety: thread-compatible. What it cannot repeat stays where it is.
 #ifndef GOSSIPGRAD_WORKER_DDP_DIRECTORY_REPLAY_H_
 #define GOSSIPGRAD_WORKER_DDP_DIRECTORY_REPLAY_H_

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Streams the messages of a DDP program between the workers, without reading them. The program's
-// processes connect lanes to a Unix socket (docs/formats/script-protocol.md#lanes). No message waits
+// processes connect lanes to a Unix socket (worker/script/protocol/README.md#lanes). No message waits
 // for an answer to an earlier one, and the program bounds the memory by what it has in flight.
 //
 // No error here ends the job. It breaks the relay on all members, which tell their watchers why.

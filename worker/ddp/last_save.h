@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Judges a save after which the program has taken no step, by comparing it with the program's earlier
-// saves (docs/protocols.md#the-last-save). It reads neither a clock nor a disk.
+// saves (docs/reference/ddp-saves.md#the-last-save). It reads neither a clock nor a disk.
 // Thread-safety: thread-compatible.
 #ifndef GOSSIPGRAD_WORKER_DDP_LAST_SAVE_H_
 #define GOSSIPGRAD_WORKER_DDP_LAST_SAVE_H_

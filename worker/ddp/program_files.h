@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Moves the checkpoint directory of an unchanged DDP program to and from the coordinator
-// (docs/protocols.md#checkpoints-of-ddp-programs).
+// (docs/reference/ddp-saves.md).
 // Thread-safety: thread-compatible. Workers of one machine may share the directory.
 // Errors: those of files/client.h.
 #ifndef GOSSIPGRAD_WORKER_DDP_PROGRAM_FILES_H_

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Judges a DDP program's save across all machines (docs/protocols.md#checkpoints-of-ddp-programs).
+// Judges a DDP program's save across all machines (docs/reference/ddp-saves.md).
 // Each machine's files can be complete while one rank has yet to write its part, so the ledger counts
 // who has written what. Every member keeps one, and gives it the same tallies.
 // It reads neither a clock nor a disk. Thread-safety: thread-compatible.

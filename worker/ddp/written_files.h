@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Applies the rule of files/saved_files.h to a DDP program whose job names no place for its saves or
-// its output (docs/reference/uploads.md#ddp-programs). The program's first step stands for a
+// its output (docs/checkpoints.md#files-of-a-ddp-program). The program's first step stands for a
 // script's join. All state lies in the job's directory, so it outlasts the worker.
 // Thread-safety: thread-safe. Workers of one machine may share the directory, but only one at a time
 // may prepare a start. Errors: those of platform/file.h.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Where the members of a new view stand (docs/protocols.md#membership-changes): what each of them
+// Where the members of a new view stand (worker/elastic/README.md#membership-changes): what each of them
 // knows, put together by minimum and union, which do not
 // mind being applied twice or in another order. Everything that a new view begins with follows from it, equal on all.
 // Thread-safety: a value.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// One step (docs/design.md#life-of-a-step). Knows interfaces only: which algorithm exchanges,
+// One step (worker/README.md#life-of-a-step). Knows interfaces only: which algorithm exchanges,
 // over which transport, on which device is decided elsewhere, and nothing here asks. Thread-safety:
 // thread-compatible; owned by the training thread.
 #ifndef GOSSIPGRAD_WORKER_ENGINE_STEP_LOOP_H_

@@ -137,7 +137,7 @@ struct ExchangeContext {
 };
 
 // How an algorithm in lock step keeps idle or absent workers from holding up the others
-// (docs/protocols.md). The base class does nothing.
+// (worker/exchange/README.md#waiting-for-a-partner). The base class does nothing.
 class StragglerControl {
  public:
   virtual ~StragglerControl() = default;

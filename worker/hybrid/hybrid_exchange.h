@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Synchronous SGD with linear layers split across groups of workers (docs/algorithms/hybrid.md).
+// Synchronous SGD with linear layers split across groups of workers (worker/hybrid/README.md).
 //
 // While it lives, the network trains those layers with the kernels of split_linear.h. Gradients of
 // slices are averaged between the groups and all others among all workers, bucket by bucket as in

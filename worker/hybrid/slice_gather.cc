@@ -8,7 +8,7 @@
 namespace gg {
 namespace {
 
-// Pieces of a megabyte are the cheapest per byte on the wire (docs/benchmarks/link.md).
+// Pieces of a megabyte are the cheapest per byte on the wire (docs/benchmarks/network.md#fast-links-and-tls).
 constexpr size_t kMaxGatherPieceFloats = (1 << 20) / sizeof(float);
 
 size_t LongestSlice(const LinearLayer& layer, const TensorInfo& parameter, int group_size) {

@@ -48,7 +48,7 @@ absl::string_view LikelyCause(const JobSpec& spec) {
                "test set's: use the same values"
              : "use the same files and the same limits in spec.data, including the test set's. An "
                "earlier version read no tables and fewer kinds of files: set spec.data.path to "
-               "just the directory that it read (docs/upgrading.md)";
+               "just the directory that it read (CHANGELOG.md)";
 }
 
 }  // namespace

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The checkpoints of one job on one worker: writes them beside the training, and finds the one that the members begin with
-// (docs/protocols.md#checkpoints).
+// (worker/checkpoint/README.md#checkpoints).
 // Thread-safety: for the job thread.
 #ifndef GOSSIPGRAD_WORKER_JOB_JOB_CHECKPOINTS_H_
 #define GOSSIPGRAD_WORKER_JOB_JOB_CHECKPOINTS_H_

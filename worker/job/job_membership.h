@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A worker's membership in the views of one job, and what it agrees on with the other members
-// (docs/protocols.md#membership-changes). The links of a view that it has left stay open until all
+// (worker/elastic/README.md#membership-changes). The links of a view that it has left stay open until all
 // have come into the new one, since a member may still be in a step of the old.
 // Errors of a talk with the others: IsMembershipChange, or the reason to stop the job.
 // Thread-safety: for the job thread.

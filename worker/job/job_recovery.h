@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // When a worker stores its replica and what it resumes from: the job's checkpoints, or the model that
-// it saved for a rolling restart (docs/protocols.md#checkpoints).
+// it saved for a rolling restart (worker/checkpoint/README.md#checkpoints).
 // Thread-safety: for the job thread.
 #ifndef GOSSIPGRAD_WORKER_JOB_JOB_RECOVERY_H_
 #define GOSSIPGRAD_WORKER_JOB_JOB_RECOVERY_H_

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Whether all members have come to a checkpoint, asked while each can still train on: who has left its section needs all of them, or a
-// coordinator, to begin another (docs/protocols.md#checkpoints). One for each section.
+// coordinator, to begin another (worker/checkpoint/README.md#checkpoints). One for each section.
 // Thread-safety: for the job thread; Abort from any.
 #ifndef GOSSIPGRAD_WORKER_JOB_ROLL_CALL_H_
 #define GOSSIPGRAD_WORKER_JOB_ROLL_CALL_H_

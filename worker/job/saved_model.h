@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The model that a departing worker saves for its successor, for a job without checkpoints
-// (docs/protocols.md#rolling-restarts). It is a checkpoint in ROOT/JOB_ID. An empty ROOT holds
+// (coordinator/README.md#rolling-restarts). It is a checkpoint in ROOT/JOB_ID. An empty ROOT holds
 // nothing. Thread-safety: the functions are thread-safe; SavedModel is for the job thread.
 #ifndef GOSSIPGRAD_WORKER_JOB_SAVED_MODEL_H_
 #define GOSSIPGRAD_WORKER_JOB_SAVED_MODEL_H_

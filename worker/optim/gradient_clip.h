@@ -2,7 +2,7 @@
 //
 // Bounds on a worker's own gradient, before it is used or exchanged: of each value, then of the
 // norm over all layers (Pascanu, Mikolov, Bengio, arXiv 1211.5063).
-// docs/design.md#gradient-clipping says why.
+// worker/README.md#gradient-clipping says why.
 // Thread-safety: thread-compatible; owned by the training thread.
 #ifndef GOSSIPGRAD_WORKER_OPTIM_GRADIENT_CLIP_H_
 #define GOSSIPGRAD_WORKER_OPTIM_GRADIENT_CLIP_H_

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Training in fp16: the gradient of the loss is scaled up, and what has overflowed by it never leaves the step
-// (docs/design.md#loss-scaling).
+// (worker/README.md#loss-scaling).
 // For a step: the network's gradients are scaled by scale(); Block() of each block or
 // All() divides by it, before anything else sees them, and makes zeros of what overflowed; EndStep() goes on to the next scale.
 // None of these waits for the device.

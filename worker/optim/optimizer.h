@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Optimizers work block by block, so that the exchange decides when a block is updated; learning
-// rates are a pure function of the step. docs/engine.md has the rules and their sources.
+// rates are a pure function of the step.
 // Thread-safety: thread-compatible; owned by the training thread.
 #ifndef GOSSIPGRAD_WORKER_OPTIM_OPTIMIZER_H_
 #define GOSSIPGRAD_WORKER_OPTIM_OPTIMIZER_H_

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // How the workers of a view share out samples that none of them owns: the rest of an epoch in which the members of the job have
-// changed, and every epoch after it (docs/protocols.md#membership-changes). Every worker computes
+// changed, and every epoch after it (worker/elastic/README.md#membership-changes). Every worker computes
 // its part by itself, from the same arguments.
 // Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_WORKER_SAMPLES_DEAL_H_

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The end of a round (docs/design.md#script-jobs). All members meet and take their mean, and their
+// The end of a round (worker/script/README.md#script-jobs). All members meet and take their mean, and their
 // scripts run the code behind the round. The round stays open until all have done that. So if the
 // members change meanwhile, the next view finds it without samples, meets again, and answers the
 // requests in which the scripts are still parked.

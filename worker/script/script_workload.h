@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A user's program as a Workload (docs/design.md#script-jobs).
+// A user's program as a Workload (worker/script/README.md#script-jobs).
 // Errors: as in session.h. Thread-safety: as Workload.
 #ifndef GOSSIPGRAD_WORKER_SCRIPT_SCRIPT_WORKLOAD_H_
 #define GOSSIPGRAD_WORKER_SCRIPT_SCRIPT_WORKLOAD_H_

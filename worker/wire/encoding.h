@@ -13,7 +13,7 @@
 // infinities (int8: the whole block as NaN), so that the receiver's guard sees them.
 // What has been decoded encodes to the same values again, whatever the dither, as long as each block of int8
 // holds values of one earlier block: a power of two as the common factor makes that exact.
-// The bytes are those of a little-endian machine. Derivations: docs/algorithms/encodings.md.
+// The bytes are those of a little-endian machine. Derivations: worker/wire/README.md.
 //
 // Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_WORKER_WIRE_ENCODING_H_

@@ -2,7 +2,7 @@
 //
 // bf16, fp16 and int8 messages in which a block of 64 values travels in fp32 if the encoding cannot
 // carry it. The sender decides, and the message tells the receiver. Decoded values encode to the
-// same values again. Rules and format: docs/algorithms/encodings.md.
+// same values again. Rules and format: worker/wire/README.md.
 //
 // Thread-safety: pure functions and immutable values.
 #ifndef GOSSIPGRAD_WORKER_WIRE_WIDENING_H_

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Keeps a job's model alive while its workers are restarted in turn
-// (docs/protocols.md#rolling-restarts): decides when a departing worker may exit, and when its
+// (coordinator/README.md#rolling-restarts): decides when a departing worker may exit, and when its
 // successor is ready. Both are parts of Tick, and return an empty decision if nothing is due.
 // Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_COORDINATOR_STATE_MEMBERS_HANDOVER_H_

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Members that have missed somebody at a checkpoint train on without checkpoints, and need a new view to have them again
-// (docs/protocols.md#checkpoints). A view that names a dead member would stop them all, so the
+// (worker/checkpoint/README.md#checkpoints). A view that names a dead member would stop them all, so the
 // coordinator waits until each member has been heard from or is lost.
 // Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_COORDINATOR_STATE_MEMBERS_ROLL_CALLS_H_

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Workers on different machines try to connect to each other before a job takes them
-// (docs/protocols.md#reachability).
+// (coordinator/README.md#reachability).
 // Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_COORDINATOR_STATE_SCHEDULING_REACHABILITY_H_
 #define GOSSIPGRAD_COORDINATOR_STATE_SCHEDULING_REACHABILITY_H_

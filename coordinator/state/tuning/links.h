@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What an exchange costs on the measured links, and the settings that reach a loss soonest.
-// docs/protocols.md#tuning. Thread-safety: pure functions.
+// coordinator/state/tuning/README.md#tuning. Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_COORDINATOR_STATE_TUNING_LINKS_H_
 #define GOSSIPGRAD_COORDINATOR_STATE_TUNING_LINKS_H_
 

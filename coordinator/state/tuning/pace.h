@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What a member has measured of its recent steps and of its link, and what follows for its speed.
-// A step's own time is without waiting for others, and includes freezes. docs/protocols.md#tuning.
+// A step's own time is without waiting for others, and includes freezes. coordinator/state/tuning/README.md#tuning.
 // Thread-safety: values and pure functions.
 #ifndef GOSSIPGRAD_COORDINATOR_STATE_TUNING_PACE_H_
 #define GOSSIPGRAD_COORDINATOR_STATE_TUNING_PACE_H_

@@ -2,7 +2,7 @@
 //
 // When a running job gets a new view with another tuning: to share its steps by speed, or to fit the
 // exchange to the links. In place of other shares, it may set slow members aside.
-// docs/protocols.md#tuning. Thread-safety: pure functions.
+// coordinator/state/tuning/README.md#tuning. Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_COORDINATOR_STATE_TUNING_RETUNE_H_
 #define GOSSIPGRAD_COORDINATOR_STATE_TUNING_RETUNE_H_
 

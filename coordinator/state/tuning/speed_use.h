@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // How much of its machines' summed speed a job uses, and where the rest goes. Everything that shows
-// these figures takes them from here. docs/metrics.md defines them and lists the causes.
+// these figures takes them from here. deploy/monitoring/metrics.md defines them and lists the causes.
 // Thread-safety: values and pure functions.
 #ifndef GOSSIPGRAD_COORDINATOR_STATE_TUNING_SPEED_USE_H_
 #define GOSSIPGRAD_COORDINATOR_STATE_TUNING_SPEED_USE_H_

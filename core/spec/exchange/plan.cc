@@ -27,7 +27,7 @@ Payload PayloadOf(const ExchangeSpec& exchange, const Algorithm& row) {
   return momentum ? Payload::kWeightsAndMomentum : Payload::kWeights;
 }
 
-// More partners keep many replicas close (docs/design.md#partners), but the step waits for them. So
+// More partners keep many replicas close (worker/exchange/README.md#partners), but the step waits for them. So
 // they are the default only where the tuner can take them back.
 int64_t PartnersOf(const ExchangeSpec& exchange, const ExchangePlan& plan, int64_t workers) {
   if (exchange.partners > 0) return exchange.partners;

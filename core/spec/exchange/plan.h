@@ -63,7 +63,7 @@ ExchangePlan PlanOf(const ExchangeSpec& exchange, int64_t workers = 2, uint64_t 
 absl::StatusOr<ExchangePlan> ResolveExchange(const JobSpec& spec, const ExchangeTuning& tuning,
                                              int64_t workers, uint64_t parameters = 0);
 
-// The number of workers whose all-reduce Adam matches in step size (docs/design.md#adam).
+// The number of workers whose all-reduce Adam matches in step size (python/README.md#adam).
 double WorkersToMatch(const ExchangePlan& plan, int64_t workers);
 // The same for an Adam whose moments are not mixed. `mix_steps` is the plan's.
 double WorkersToMatch(double mix_steps, int64_t workers);

@@ -1,5 +1,5 @@
 # A coordinator for runs (the chart gossipgrad-run), with your own certificates and no pool.
-# docs/kubernetes.md#your-own-certificates creates the Secrets.
+# helm/gossipgrad/README.md#your-own-certificates creates the Secrets.
 # Pod Security: restricted
 coordinator:
   persistence: {size: 100Gi}

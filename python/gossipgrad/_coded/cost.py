@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Forecasts the time that the codec adds to a step.
 
-A GPU's figures fit the middle of the estimates for an A100 with DDP's default buckets (docs/benchmarks/gpu-codec.md).
+A GPU's figures fit the middle of the estimates for an A100 with DDP's default buckets
+(bench/coded/README.md#the-codec-on-a-gpu).
 """
 
 # All are seconds for one value. A machine's ranks divide the shared work, and each of them does the repeated work.

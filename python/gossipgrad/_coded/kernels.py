@@ -19,7 +19,7 @@ _SENDERS = 2
 
 
 class Kernels(Protocol):
-    """A module that implements docs/formats/coded-gradients.md. All tensors are contiguous, on the table's device."""
+    """A module that implements kernels/codec/README.md. All tensors are contiguous, on the table's device."""
 
     def encode(self, table: Table, seed: int, values: Tensor, feedback: Tensor | None, noise: Tensor | None) -> Tensor:
         """Returns the bytes of each part. It updates the feedback, and sets the norm of each tile's error."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Cuts a flat buffer of gradients into tiles, and places them in messages (docs/formats/coded-gradients.md)."""
+"""Cuts a flat buffer of gradients into tiles, and places them in messages (kernels/codec/README.md)."""
 
 from __future__ import annotations
 

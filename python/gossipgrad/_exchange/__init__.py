@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Exchanges gradients, and weights that stay on their device (docs/design.md#weights-on-a-device)."""
+"""Exchanges gradients, and weights that stay on their device (python/README.md#weights-on-a-device)."""

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Encodes fragments of the weights and their momentum, and adds the messages of others, on their device.
 
-Nothing here waits for the device, unless FSDP offloads the weights. docs/formats/script-protocol.md#slots has the
+Nothing here waits for the device, unless FSDP offloads the weights. worker/script/protocol/README.md#slots has the
 format. These are the messages of gossip without fresh partners.
 """
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The codes of docs/formats/fresh-messages.md in torch's operations, with the bits of worker/exchange/fresh/blocks.h.
+"""The codes of worker/exchange/fresh/README.md in torch's operations, with the bits of worker/exchange/fresh/blocks.h.
 
 Values are float32 matrices with one block in each row, and codes are uint8 matrices. Scales, tops and steps are int16
 vectors. Nothing here waits for the device.

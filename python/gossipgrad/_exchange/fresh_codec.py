@@ -2,7 +2,7 @@
 """Writes and mixes the messages of fresh gossip on the weights' device, as worker/exchange/fresh/messages.h does.
 
 Messages are uint8 tensors on that device. All processes of a group make the same calls. Under FSDP, only process 0
-gets the whole of a written message. docs/formats/fresh-messages.md has the format.
+gets the whole of a written message. worker/exchange/fresh/README.md has the format.
 """
 
 from __future__ import annotations

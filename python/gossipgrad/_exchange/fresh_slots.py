@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Serves the worker's calls for fresh gossip (docs/formats/script-protocol.md#fresh-partners).
+"""Serves the worker's calls for fresh gossip (worker/script/protocol/README.md#fresh-partners).
 
 A message stays in its slot, and visits the device for each call that needs it. So the device holds the messages of
 one bucket at a time. Every copy is complete when its call returns.

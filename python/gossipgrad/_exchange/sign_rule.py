@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The arithmetic of sign-mean, as in worker/exchange/signs/rule.cc. docs/algorithms/sign-mean.md has the reasons.
+"""The arithmetic of sign-mean, as in worker/exchange/signs/rule.cc. worker/exchange/signs/README.md has the reasons.
 
 The last dimension of a tensor is a block of BLOCK values, or 1 for a number of each block. Signs are int8: -1, 0 or 1.
 Nothing waits for a device.

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Serves the worker's calls for sign-mean, and copies their messages between the device and the shared memory.
 
-docs/formats/script-protocol.md#signs has the calls and the slots. Under FSDP a process keeps the blocks of its own
+worker/script/protocol/README.md#signs has the calls and the slots. Under FSDP a process keeps the blocks of its own
 shards, and reads and writes only those in the slots. A *row* is a block that this process keeps.
 """
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Gives a job to a script that torchrun or srun has started (docs/torchrun.md).
+"""Gives a job to a script that torchrun or srun has started (docs/launchers.md#torchrun-and-srun).
 
 Every rank starts a `gg-worker` as its child. Unless GOSSIPGRAD_COORDINATOR names a coordinator, the ranks first start a
 private cluster.

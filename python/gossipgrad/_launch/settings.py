@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Turns the user's variables (docs/torchrun.md#settings) into arguments. A bad value raises LaunchError."""
+"""Turns the user's variables (docs/launchers.md#settings) into arguments. A bad value raises LaunchError."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Gives a replica's Adam the step sizes that it has under DDP. docs/design.md#adam has the reasons.
+"""Gives a replica's Adam the step sizes that it has under DDP. python/README.md#adam has the reasons.
 
 For a gradient s with one worker's noise n, Adam divides by the root of s² + n² / p under DDP, and of s² + n² on a
 replica. The first moment m stands in for s: the second moment collects (g² + (p - 1) m²) / p. For the duration of

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Updates a weight that has no gradient as often as DDP does. docs/design.md#missing-gradients has the reasons.
+"""Updates a weight that has no gradient as often as DDP does. python/README.md#missing-gradients has the reasons.
 
 Under DDP, all workers update a weight if any of them has a gradient for it. Here the workers gossip in which steps
 that was so, and a worker makes up for each such step with a gradient of zeros.

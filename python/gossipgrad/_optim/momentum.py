@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds the moments that gossip mixes along with the weights. docs/design.md#momentum has the reasons.
+"""Finds the moments that gossip mixes along with the weights. worker/exchange/README.md#momentum has the reasons.
 
 A first moment is an average of gradients, and a second moment an average or a sum of their squares.
 """

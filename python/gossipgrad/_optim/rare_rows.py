@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Finds models that consist in good part of rarely used rows, such as embeddings.
 
-An adaptive optimizer moves such a row as under DDP only if fresh partners mix its moments. docs/design.md#adam has the
-reason.
+An adaptive optimizer moves such a row as under DDP only if fresh partners mix its moments. python/README.md#adam has
+the reason.
 """
 
 from __future__ import annotations

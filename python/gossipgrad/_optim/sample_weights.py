@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Makes every sample count as under DDP, however a step is divided. docs/design.md#shares has the reasons.
+"""Makes every sample count as under DDP, however a step is divided. core/README.md#shares has the reasons.
 
 Each backward pass is scaled so that a step's gradient has the size that it has on a planned worker, which is what the
 script's clipping expects. The step then counts by this worker's share of the samples.

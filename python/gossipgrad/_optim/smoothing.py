@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Gives any optimizer the step sizes that it has under DDP. docs/design.md#other-optimizers has the reasons.
+"""Gives any optimizer the step sizes that it has under DDP. python/README.md#other-optimizers has the reasons.
 
 Under DDP an optimizer sees the mean of p workers' gradients. Here it sees a moving average of this worker's, which has
 the same expectation, the same noise, and a gradient for a rarely used parameter equally often.

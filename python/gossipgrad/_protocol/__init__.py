@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The messages between a script and its worker, and the links that carry them (docs/formats/script-protocol.md)."""
+"""The messages between a script and its worker, and the links that carry them (worker/script/protocol/README.md)."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The frames of docs/formats/script-protocol.md. One thread uses a link at a time."""
+"""The frames of worker/script/protocol/README.md. One thread uses a link at a time."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The keys of the messages. docs/formats/script-protocol.md gives their meaning, and says which `op` has which."""
+"""The keys of the messages. worker/script/protocol/README.md gives their meaning, and says which `op` has which."""
 
 from __future__ import annotations
 

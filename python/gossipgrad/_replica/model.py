@@ -30,7 +30,10 @@ def plain(name: str) -> str:
 
 @dataclass(frozen=True)
 class Overrides:
-    """The keyword arguments of gossipgrad.join(), which the adapters take too (docs/guesses.md)."""
+    """The keyword arguments of gossipgrad.join(), which the adapters take too.
+
+    docs/reference/script-rules.md#guesses explains them.
+    """
 
     reseed: bool = True
     adam_correction: bool = True

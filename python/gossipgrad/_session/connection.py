@@ -80,7 +80,7 @@ def _connect(wrapped: bool, grouped: bool) -> SocketLink | None:
             "`torchrun --nnodes`. If you only want speed, remove gossipgrad from the script and start it with ggrun. "
             "To survive lost machines, give each machine a world of its own. Start a coordinator on one:\n"
             "    gg-coordinator --tls certs/coordinator --listen 0.0.0.0:7070 --store store.db\n"
-            "and then run on each (docs/torchrun.md says how to create the certificates):\n"
+            "and then run on each (docs/launchers.md#torchrun-and-srun says how to create the certificates):\n"
             "    export GOSSIPGRAD_COORDINATOR=HOST:7070 GOSSIPGRAD_CERTS=certs GOSSIPGRAD_SET=workers.min=MACHINES\n"
             "    torchrun --standalone --nproc-per-node GPUS train.py\n"
             "Under ggctl, set script.processes. In a loop of your own, you can instead pass the model itself to "

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A trait for each field of a few samples, if all workers should have equal values in it (docs/guesses.md)."""
+"""A trait for each field of a few samples, if all workers should have equal values in it.
+
+docs/reference/script-rules.md#workers-that-differ has the rules.
+"""
 
 from __future__ import annotations
 

@@ -2,7 +2,7 @@
 """Asks the worker for a step's mixes from inside optimizer.step(), so that the script never sees a weight change.
 
 The moments are mixed before the step's first update, and the weights after its last. All processes of a group make
-the same requests. docs/design.md#hiding-the-exchange has the reasons.
+the same requests. python/README.md#hiding-the-exchange has the reasons.
 """
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The script's side of docs/formats/script-protocol.md: its requests, in their order."""
+"""The script's side of worker/script/protocol/README.md: its requests, in their order."""
 
 from __future__ import annotations
 

@@ -2,7 +2,7 @@
 """Repeats the results of job.gather() and job.agree() before the loop for a process that starts later.
 
 A joining worker has nobody to ask, and resumed workers would agree on another random seed or name. So they get the
-first workers' results with their `hello` (docs/formats/script-protocol.md).
+first workers' results with their `hello` (worker/script/protocol/README.md).
 """
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Helps a test's gossiping script without torch (docs/formats/script-protocol.md). Its weights stay zero."""
+"""Helps a test's gossiping script without torch (worker/script/protocol/README.md). Its weights stay zero."""
 
 import json
 import os

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Every encoding in the methods that need all workers: the same bits everywhere, no further from the true mean than
-// docs/algorithms/encodings.md derives, and without a drift.
+// worker/wire/README.md derives, and without a drift.
 #include <algorithm>
 #include <cmath>
 #include <string>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // gg_kernel_table: prints, as Markdown, the largest error of every op and loss on every device in every precision that it has, over all
-// cases of this suite (docs/engine.md#numerical-errors). The NVIDIA device is that of tests/support/cuda_on_host, and no GPU is used;
+// cases of this suite (kernels/README.md#numerical-errors). The NVIDIA device is that of tests/support/cuda_on_host, and no GPU is used;
 // gg_kernel_table_gpu has the real one alone. Ends with 1 where a case cannot be run or is outside its tolerance, or no device is there.
 #include <functional>
 #include <iomanip>

@@ -47,7 +47,7 @@ class FreshSamples(torch.utils.data.Sampler):
 
 
 def loader_options(pool: Pool) -> dict[str, object]:
-    """Overrides a guess only where docs/guesses.md says that the job cannot tell."""
+    """Overrides a guess only where docs/reference/script-rules.md#guesses says that the job cannot tell."""
     options: dict[str, object] = {}
     if pool.style == "global_batch":
         options["global_batch"] = GLOBAL_BATCH

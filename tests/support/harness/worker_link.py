@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Speaks to a worker as a DDP program does, without torch (docs/formats/script-protocol.md)."""
+"""Speaks to a worker as a DDP program does, without torch (worker/script/protocol/README.md)."""
 
 import json
 import os

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // AD-PSGD: after a step, when no request of its own is open, a worker asks another one, drawn at
-// random, to average their models, and trains on; docs/algorithms/peer-to-peer.md#ad-psgd,
+// random, to average their models, and trains on; worker/exchange/algorithms/README.md#ad-psgd,
 // pull_method.h with a
 // share of 1/2. Nobody waits, so nobody can wait for each other: any number of workers, any pairs.
 // Of two that ask each other at the same time the lower rank is answered and the higher is not:

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Synchronous SGD: every step uses the mean gradient of all workers, and all replicas stay equal bit
-// for bit. docs/algorithms/collective.md#allreduce.
+// for bit. worker/exchange/algorithms/README.md#allreduce.
 //
 //   allreduce            one collective of all gradients at the end of back-propagation, waited for
 //   allreduce-layerwise  one per unit of layers, begun when its gradient is there; the unit is

@@ -2,7 +2,7 @@
 //
 // Trains alone while the mean of the models at the start of a period of spec.period steps (0 = 5) is
 // computed; at its end x <- mean + (x - own start). Momentum stays local.
-// docs/algorithms/collective.md#cocod.
+// worker/exchange/algorithms/README.md#cocod.
 //
 // Thread-safety: as ExchangeStrategy.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_COCOD_H_

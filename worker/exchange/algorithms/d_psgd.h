@@ -2,7 +2,7 @@
 //
 // Decentralised parallel SGD on a ring: each step, every worker sends the model that it computes its
 // gradient at to both neighbours, and mixes theirs in when the gradient has been applied.
-// docs/algorithms/peer-to-peer.md#d-psgd.
+// worker/exchange/algorithms/README.md#d-psgd.
 //
 //   BeginStep      snapshot s of the weights x, sent to both neighbours
 //   GradientReady  x <- x - v

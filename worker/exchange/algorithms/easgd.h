@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Elastic averaging: every spec.period steps (default 4) each model and a common centre pull at each
-// other; docs/algorithms/peer-to-peer.md#easgd. With beta = spec.elastic_beta and alpha = beta / p:
+// other; worker/exchange/algorithms/README.md#easgd. With beta = spec.elastic_beta and alpha = beta / p:
 //
 //   synchronous   every worker has the centre c; with m the mean of the models
 //                 x_i <- x_i - alpha (x_i - c),  c <- c + beta (m - c)

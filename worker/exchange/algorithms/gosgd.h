@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // GoSGD: after a step, with a small probability, a worker pushes a copy of its model and half of its
-// weight to another one, drawn at random; docs/algorithms/peer-to-peer.md#gosgd. Every message is
+// weight to another one, drawn at random; worker/exchange/algorithms/README.md#gosgd. Every message is
 // the whole model
 // and carries its own weight. Nobody waits. Momentum stays local.
 //

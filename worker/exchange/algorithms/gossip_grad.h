@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // GossipGraD: each step, one partner to send to and one to receive from (core/schedule). See
-// docs/algorithms/gossip-grad.md for the rules and docs/design.md#the-exchange for the choices.
+// worker/exchange/algorithms/README.md for the rules and worker/exchange/README.md#the-exchange for the choices.
 //
 // payload    overlap    shared at         partner's part mixed at      block updated at
 // weights*   none       EndStep           EndStep                      GradientReady
@@ -15,7 +15,7 @@
 // unit complete: its last GradientReady. (d): as half the
 // difference to what was sent in the same exchange, which keeps the whole of the local update.
 // With an encoding (worker/wire) every mix has form (d), of what both sides have decoded: so that
-// rounding moves no mean of the models. docs/algorithms/encodings.md.
+// rounding moves no mean of the models. worker/wire/README.md.
 //
 // When the job streams, the buckets are fragments and one travels in each period, in form (d):
 //

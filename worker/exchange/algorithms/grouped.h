@@ -3,7 +3,7 @@
 // Schedule hierarchical: the workers of a group average their gradients exactly in every step, and the
 // groups meet like single workers, by any method with partners whose models count alike: members are made
 // equal by plain means, which know nothing of push-sum weights.
-// docs/algorithms/schedules.md#hierarchical.
+// docs/algorithms/schedules.md.
 //
 // A decorator: the inner method runs among the workers that have the same place in their groups, once
 // per place. A unit's gradient is averaged inside the group when it is there; the inner method's

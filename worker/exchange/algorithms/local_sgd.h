@@ -2,7 +2,7 @@
 //
 // Trains alone and, after every spec.period-th step (0 = 8), puts the mean over all workers in the place of
 // what spec.payload names, and of the buffers; the step waits for it. Before the epoch
-// spec.local_from_epoch after every step (post-local SGD). docs/algorithms/collective.md#local-sgd.
+// spec.local_from_epoch after every step (post-local SGD). worker/exchange/algorithms/README.md#local-sgd.
 // With spec.fragments the weights are averaged one fragment at a time, and with spec.outer_optimizer an
 // outer step follows (Streaming DiLoCo and DiLoCo, docs/algorithms/outer-optimizers.md).
 //

@@ -6,7 +6,7 @@
 // the step fails with its name, and the job regroups.
 //
 // With an encoding what travels is the difference to the mean before, which all have the bits of: rounding
-// then costs a share of what the steps since have changed, not of the weights (docs/algorithms/encodings.md).
+// then costs a share of what the steps since have changed, not of the weights (worker/wire/README.md).
 //
 // Thread-safety: as ExchangeStrategy.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_LOCAL_STEPS_H_

@@ -2,7 +2,7 @@
 //
 // Trains alone and, after every spec.period-th step (0 = ceil(log2 p)), puts the mean over all workers in the
 // place of weights, optimizer state and buffers; the step waits for it.
-// docs/algorithms/collective.md#periodic-average.
+// worker/exchange/algorithms/README.md#periodic-average.
 //
 // Thread-safety: as ExchangeStrategy.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_ALGORITHMS_PERIODIC_AVERAGE_H_

@@ -85,7 +85,7 @@ class PushMethod : public ExchangeStrategy {
   absl::Status Round(Rank to, size_t floats) { return outbox_->Round(to, floats); }
   // Fills `message`, which the last Outgoing(to) gave, with one half of our model, as `to` will decode
   // it; the other half stays. What rounding adds to the one is taken off the other, so that the two,
-  // which count alike, are together what there was (docs/algorithms/encodings.md).
+  // which count alike, are together what there was (worker/wire/README.md).
   absl::Status Halve(Rank to, Flat message);
   absl::Status Push(Rank to, uint64_t kind, uint64_t number, double weight, size_t floats);
   absl::Status Push(Rank to, const PushNote& note, size_t floats);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Synchronous SGD whose update is shared out: every worker owns a strip of each unit of layers, and
-// its momentum. docs/algorithms/collective.md#reduce-scatter.
+// its momentum. worker/exchange/algorithms/README.md#reduce-scatter.
 //
 //   gradients of a unit there   begin the reduce-scatter of the unit
 //   our strip of the mean there update our strip, begin the all-gather of the unit's weights

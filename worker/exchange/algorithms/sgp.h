@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Stochastic gradient push: each step, every worker pushes half of its model to the partner that the
-// schedule names, and takes in what has been pushed to it. docs/algorithms/peer-to-peer.md#sgp.
+// schedule names, and takes in what has been pushed to it. worker/exchange/algorithms/README.md#sgp.
 //
 // Push-sum: a worker holds a numerator x and a weight w (1 at first) and computes gradients at
 // z = x / w. Between steps the arena holds z; from GradientReady to EndStep it holds x.

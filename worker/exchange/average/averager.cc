@@ -15,7 +15,7 @@
 namespace gg {
 namespace {
 
-// Pieces of a megabyte are the cheapest per byte on the wire (docs/benchmarks/link.md).
+// Pieces of a megabyte are the cheapest per byte on the wire (docs/benchmarks/network.md#fast-links-and-tls).
 constexpr size_t kPieceFloats = (1 << 20) / sizeof(float);
 
 CollectiveAlgorithm AlgorithmOf(const std::string& name, CollectiveOp op, int size, size_t bytes) {

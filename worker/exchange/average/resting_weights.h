@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Finds the weights that a script has frozen or holds at zero, so that they skip the outer step
-// (docs/algorithms/outer-optimizers.md). It touches only this worker's live weights, so the members
+// (worker/exchange/algorithms/README.md). It touches only this worker's live weights, so the members
 // need not agree. It does nothing in built-in jobs, whose frozen layers are not in the arena.
 //
 // Thread-safety: thread-compatible. The arena, which is in the host's memory, must outlive this.

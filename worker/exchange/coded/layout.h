@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Cuts an arena's gradients into the tiles of the coded all-reduce, and gives each tile an owner
-// (docs/formats/coded-gradients.md). Equal arguments give the same layout on all workers.
+// (kernels/codec/README.md). Equal arguments give the same layout on all workers.
 // Thread-safety: a value.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_CODED_LAYOUT_H_
 #define GOSSIPGRAD_WORKER_EXCHANGE_CODED_LAYOUT_H_

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The codes of one block of values (docs/formats/fresh-messages.md). The functions are inlined into
+// The codes of one block of values (worker/exchange/fresh/README.md). The functions are inlined into
 // the loops of messages.cc, which are compiled for several vector widths. Any bytes decode.
 // Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_FRESH_BLOCKS_H_

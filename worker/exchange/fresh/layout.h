@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Where everything lies in the messages of fresh gossip. docs/formats/fresh-messages.md defines
+// Where everything lies in the messages of fresh gossip. worker/exchange/fresh/README.md defines
 // their bytes.
 // Thread-safety: values and pure functions.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_FRESH_LAYOUT_H_

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Writes and mixes the messages of fresh gossip in host memory (docs/formats/fresh-messages.md).
+// Writes and mixes the messages of fresh gossip in host memory (worker/exchange/fresh/README.md).
 // python/gossipgrad/_exchange/fresh_codec.py does the same on a script's device.
 //
 // Vectors are those of one bucket. A moment that the format lacks is empty. Messages have the sizes

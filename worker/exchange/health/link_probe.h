@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Measures the link to the next rank beside the training, and answers the probes of the previous one
-// from the transport's thread. Only Measure waits for one. docs/protocols.md#tuning.
+// from the transport's thread. Only Measure waits for one. coordinator/state/tuning/README.md#tuning.
 //
 // A probe is a marker, which the receiver acknowledges with the time on its clock, and may have a
 // body of two halves, whose spacing it reports. The first half uses up a token bucket's burst. Bodies

@@ -13,7 +13,7 @@
 //
 // Large messages are paced: a worker that is a round ahead would otherwise share its partner's link with the message of
 // the round before, which somebody else still sends there and which the partner waits for; from four workers on such steps
-// took twice as long (docs/benchmarks/shaped.md). So a message is held here until its receiver has told, by an empty message
+// took twice as long. So a message is held here until its receiver has told, by an empty message
 // with the tag {kExchange, round, kAdmission}, that nothing of earlier rounds is under way to it, or until the sender is so
 // many rounds further that the receiver must have left the round out. Nobody waits for that: held messages leave from the transport's threads.
 //

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // How sign-mean cuts a model into blocks, and how a message of all blocks lies in memory. Scripts
-// read and write the same bytes (docs/formats/script-protocol.md#signs).
+// read and write the same bytes (worker/script/protocol/README.md#signs).
 // Thread-safety: SignLayout is immutable; SignSlot is a view of memory that it does not own.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_SIGNS_LAYOUT_H_
 #define GOSSIPGRAD_WORKER_EXCHANGE_SIGNS_LAYOUT_H_

@@ -2,7 +2,7 @@
 //
 // The traffic of sign-mean in one view: this worker's messages and their answers, and its service
 // as an owner and a gateway. That service runs on the transport's completions, or for large strips on
-// a thread of its own, so it never waits for this worker's steps. docs/protocols.md#sign-mean.
+// a thread of its own, so it never waits for this worker's steps. worker/exchange/signs/README.md#slow-and-lost-workers.
 //
 // The transport's operations keep this alive. It calls the group only from them and from the
 // calls below, so it may outlive the group.

@@ -2,7 +2,7 @@
 //
 // The owner of one strip of each fragment: it decides when to answer, and computes the answer. It
 // knows no transport and no clock. A gateway (roles.h) has one too, whose answers are its site's
-// sums. docs/protocols.md#sign-mean.
+// sums. worker/exchange/signs/README.md#slow-and-lost-workers.
 // Thread-safety: thread-compatible. Answer touches only the remainder, so one may run beside the rest.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_SIGNS_OWNER_H_
 #define GOSSIPGRAD_WORKER_EXCHANGE_SIGNS_OWNER_H_

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The arithmetic of sign-mean on one block. docs/algorithms/sign-mean.md has the rule and its
+// The arithmetic of sign-mean on one block. worker/exchange/signs/README.md has the rule and its
 // reasons; python/gossipgrad/_exchange/sign_rule.py is the same for scripts on a device.
 // Thread-safety: pure functions.
 #ifndef GOSSIPGRAD_WORKER_EXCHANGE_SIGNS_RULE_H_

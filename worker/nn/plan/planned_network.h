@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A graph as a network that trains on a device: two programs, one of training steps and one of inference, over one piece of
-// memory that is planned before the first step. A step allocates nothing. docs/engine.md, section Plan.
+// memory that is planned before the first step. A step allocates nothing.
 //
 // Thread-safety: see worker/nn/network.h.
 #ifndef GOSSIPGRAD_WORKER_NN_PLAN_PLANNED_NETWORK_H_

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Completes the calls of job.gather(), job.agree() and job.averaged() that the end of a view has
-// interrupted (docs/design.md#script-jobs). Such a script stays parked in its call. Before the next
+// interrupted (worker/script/README.md#script-jobs). Such a script stays parked in its call. Before the next
 // view trains or hands a model over, its members meet, and each is in one of these states:
 //
 //   in the call              it gets the result, together with the others that are in it

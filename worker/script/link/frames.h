@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The frames of docs/formats/script-protocol.md on a Unix stream socket, which is borrowed.
+// The frames of worker/script/protocol/README.md on a Unix stream socket, which is borrowed.
 // Errors: kFailedPrecondition for a malformed frame, or those of the caller's FrameWatch.
 // Thread-safety: one thread at a time for each socket.
 #ifndef GOSSIPGRAD_WORKER_SCRIPT_LINK_FRAMES_H_

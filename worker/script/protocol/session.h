@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The worker's side of the conversation with a script (docs/formats/script-protocol.md). The script
+// The worker's side of the conversation with a script (worker/script/protocol/README.md). The script
 // is *parked* while one of its requests is unanswered; only then may the shared memory be touched.
 //
 // Errors are final, and their codes tell the coordinator what to do:

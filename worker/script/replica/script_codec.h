@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A script as the MessageCodec of one view (docs/formats/script-protocol.md#slots). Calls need the
+// A script as the MessageCodec of one view (worker/script/protocol/README.md#slots). Calls need the
 // script to be parked. A thread of its own hears when a slot is filled, and runs what waits for that.
 // Errors: as in session.h. Thread-safety: as MessageCodec.
 #ifndef GOSSIPGRAD_WORKER_SCRIPT_REPLICA_SCRIPT_CODEC_H_

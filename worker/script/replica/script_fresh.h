@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A script that writes and mixes the messages of fresh gossip on its own device
-// (docs/formats/script-protocol.md#fresh-partners). Calls need the script to be parked.
+// (worker/script/protocol/README.md#fresh-partners). Calls need the script to be parked.
 // Errors: as in session.h. Thread-safety: for the job thread.
 #ifndef GOSSIPGRAD_WORKER_SCRIPT_REPLICA_SCRIPT_FRESH_H_
 #define GOSSIPGRAD_WORKER_SCRIPT_REPLICA_SCRIPT_FRESH_H_

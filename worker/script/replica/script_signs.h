@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A script as the SignReplica of its worker (docs/formats/script-protocol.md#signs): the anchor and
+// A script as the SignReplica of its worker (worker/script/protocol/README.md#signs): the anchor and
 // the drift lie beside its weights, and only the slots are shared. Calls need the script to be parked.
 // Errors: as in session.h. Thread-safety: for the job thread.
 #ifndef GOSSIPGRAD_WORKER_SCRIPT_REPLICA_SCRIPT_SIGNS_H_

@@ -22,7 +22,7 @@ class ShardReader {
   // Errors as in meetings.h.
   absl::StatusOr<EpochShare> BeginEpoch(uint64_t epoch);
   void BeginStep(uint64_t step);
-  // Adds to a `step` what the script is to read in it (docs/formats/script-protocol.md).
+  // Adds to a `step` what the script is to read in it (worker/script/protocol/README.md).
   void Describe(ScriptFrame& step);
   // Returns the samples of the step.
   size_t EndStep(const ExchangeStats& stats);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What both ends of a link tell gRPC. Found by measurement (docs/benchmarks/link.md); the names are
+// What both ends of a link tell gRPC. Found by measurement (docs/benchmarks/network.md#fast-links-and-tls); the names are
 // gRPC's own.
 //
 // Thread-safety: pure functions.

@@ -32,7 +32,7 @@ absl::Status RingError(absl::string_view call) {
 }  // namespace
 
 uint64_t SharedRing::BytesFor(int members) {
-  // Larger rings need fewer wake-ups (docs/benchmarks/link.md), but partners rotate, so a worker
+  // Larger rings need fewer wake-ups (docs/benchmarks/network.md#fast-links-and-tls), but partners rotate, so a worker
   // ends up with one for every peer on its host.
   return members <= 16 ? 2 << 20 : 1 << 20;
 }

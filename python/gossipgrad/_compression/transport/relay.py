@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A wire through the workers, and so over their TLS or RDMA (docs/formats/script-protocol.md#unchanged-ddp-programs).
+"""A wire through the workers, and so over their TLS or RDMA (worker/script/protocol/README.md#unchanged-ddp-programs).
 
 If the relay breaks, the workers tell every rank. Each then offers its unsettled messages through gloo, and asks there
 for those that it lacks. So a step needs no round trip to confirm that all have its result.

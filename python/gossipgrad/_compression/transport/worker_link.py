@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A machine's link to its worker (docs/formats/script-protocol.md#unchanged-ddp-programs)."""
+"""A machine's link to its worker (worker/script/protocol/README.md#unchanged-ddp-programs)."""
 
 from __future__ import annotations
 

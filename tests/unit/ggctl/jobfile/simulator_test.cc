@@ -199,7 +199,7 @@ TEST(Simulator, TrafficOfLeNetIsThatOfRealJobs) {
   const Cluster cluster = ParseCluster(R"({model: {name: lenet}, compute: {flops: 10G},
                                     network: {bandwidth: 1Gbps, latency: 0}})")
                               .cluster;
-  // docs/benchmarks/convergence.md
+  // docs/benchmarks/quality.md#built-in-jobs
   const Simulation simulation = Simulate(cluster, {"gossip-grad", "allreduce"}, {16}, 1);
   ASSERT_EQ(simulation.results.size(), 2);
   EXPECT_DOUBLE_EQ(simulation.results[0].bytes_per_step, 1'724'480);

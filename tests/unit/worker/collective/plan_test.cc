@@ -173,7 +173,7 @@ TEST(ChooseCollectiveTest, EveryChoiceCanBePlanned) {
   }
 }
 
-// docs/algorithms/collective.md#allreduce has these bounds.
+// worker/exchange/algorithms/README.md#allreduce has these bounds.
 TEST(ChooseCollectiveTest, TheBoundsAreThoseOfTheMeasurement) {
   using A = CollectiveAlgorithm;
   constexpr auto kReduce = CollectiveOp::kAllReduce;
