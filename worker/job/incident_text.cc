@@ -38,10 +38,16 @@ std::string CauseOfLoss(absl::string_view error) {
   return absl::StrJoin(parts, ": ");
 }
 
-std::string WithoutLeadingStepNumber(absl::string_view detail) {
+std::string DetailAboutPartner(absl::string_view detail) {
   if (!StartsWithStepNumber(detail)) return std::string(detail);
-  const size_t end = detail.find_first_not_of("0123456789", kStepWord.size());
-  return absl::StrCat("this step", absl::ClippedSubstr(detail, end));
+  detail = absl::ClippedSubstr(detail, detail.find_first_not_of("0123456789", kStepWord.size()));
+  if (!absl::ConsumePrefix(&detail, " continued without bucket "))
+    return absl::StrCat("this step", detail);
+  // The partner's name ends with a parenthesis, and the cause follows it.
+  const size_t name_end = detail.find(')');
+  return absl::StrCat("training continued without its message",
+                      name_end == absl::string_view::npos ? "" : detail.substr(name_end + 1),
+                      ". No sample is lost; if this repeats, `ggctl top` shows what is slow");
 }
 
 }  // namespace gg

@@ -17,8 +17,9 @@ namespace gg {
 // form "context: context: cause". Its last part always stays.
 std::string CauseOfLoss(absl::string_view error);
 
-// Turns "step 7 continued without ..." into "this step continued without ...".
-std::string WithoutLeadingStepNumber(absl::string_view detail);
+// Returns the exchange's text without its numbers of the step and the bucket. Of a missed message
+// it also says what that means for the job.
+std::string DetailAboutPartner(absl::string_view detail);
 
 }  // namespace gg
 

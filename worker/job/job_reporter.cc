@@ -173,7 +173,7 @@ void JobReporter::SendIncident(uint64_t step, const std::string& partner, Incide
   out.set_reason(std::string(IncidentOf(kind).reason));
   out.set_detail(kind == IncidentKind::kLost ? CauseOfLoss(detail)
                  : partner.empty()           ? detail
-                                             : WithoutLeadingStepNumber(detail));
+                                             : DetailAboutPartner(detail));
   p_.send(std::move(message));
 }
 

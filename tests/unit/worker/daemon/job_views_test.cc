@@ -310,11 +310,14 @@ TEST(ReportedLoss, HasNoStepNumberOfTheExchange) {
   report(IncidentKind::kLost, "c",
          "step 18 continued without bucket 0 of rank 2 (c): Recv of exchange step 18 block 0: "
          "lost rank 2 (c): read failed: reset");
-  report(IncidentKind::kLate, "c", "step 18 continued without bucket 0");
+  report(IncidentKind::kLate, "c",
+         "step 18 continued without bucket 0 of rank 2 (c): nothing came");
   report(IncidentKind::kScript, "", "step 18 was skipped");
-  EXPECT_THAT(told,
-              ::testing::ElementsAre("read failed: reset", "this step continued without bucket 0",
-                                     "step 18 was skipped"));
+  EXPECT_THAT(told, ::testing::ElementsAre(
+                        "read failed: reset",
+                        "training continued without its message: nothing came. No sample is lost; "
+                        "if this repeats, `ggctl top` shows what is slow",
+                        "step 18 was skipped"));
 }
 
 TEST_F(ChangingJob, TheFirstOfThoseWhoAreLeftWritesTheModel) {
