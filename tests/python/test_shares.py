@@ -3,6 +3,7 @@
 
 import collections
 import json
+import random
 import runpy
 import subprocess
 import sys
@@ -12,6 +13,8 @@ import torch
 from fake_worker import Worker, together
 from script_cluster import ROOT, sets
 from torch.nn import functional
+
+from gossipgrad._optim.sample_weights import SampleWeights
 
 SCRIPT = ROOT / "tests/python/scripts/unequal.py"
 INPUTS = torch.randn(96, 4, generator=torch.Generator().manual_seed(0))
@@ -25,6 +28,7 @@ LOSSES = {
     "stack of means": lambda errors, _: torch.stack([errors.square().mean(), errors.abs().mean()]).sum(),
     "sum": lambda errors, _: errors.square().sum(),
     "sum over a constant": lambda errors, _: functional.mse_loss(errors, 0 * errors.detach(), reduction="sum") / 8,
+    "sum over a broadcast sum": lambda errors, _: (errors.square()[:, 0] + 0 * errors.sum()).sum(),
     "sum over the batches": lambda errors, loader: errors.square().sum() / loader.batches_in_step,
 }
 
@@ -77,6 +81,57 @@ def test_a_smaller_batch_counts_by_its_samples(loss):
     inputs, targets = DATA[16:26]
     gradient = 2 * ((inputs @ weights[:1].T - targets) * inputs).mean(0) * (8 if loss == "sum" else 1)
     torch.testing.assert_close(weights[1], weights[0] - 0.01 * gradient)
+
+
+def last_weight_of_a_step(loss_of, sizes, seed):
+    """Returns what a step of these batches counts for, after one of four batches. Each sample has its own length."""
+    generator, weights = random.Random(seed), SampleWeights()
+    weights.open()
+    weights.may_divide = True
+    for step in [[8] * 4] * 5 + [sizes] * 20:
+        weights.begin_step(step, (32, 8), 1.0)
+        tokens = [sum(int(generator.lognormvariate(3, 0.7)) + 1 for _ in range(size)) for size in step]
+        scale = torch.ones((), requires_grad=True)
+        for index, count in enumerate(tokens):
+            weights.begin_batch(index == len(step) - 1)
+            summed = functional.mse_loss(scale.expand(count), torch.zeros(count), reduction="sum") / 2
+            loss_of(summed, count, tokens).backward()
+        weights.end_step()
+    return float(scale.grad)
+
+
+@pytest.mark.parametrize("sizes", [[8] * 5, [8] * 2, [6] * 3])
+def test_the_lengths_of_sequences_do_not_spoil_a_mean_over_tokens(sizes):
+    for seed in range(10):
+        weight = last_weight_of_a_step(lambda summed, own, tokens: summed / own / len(tokens), sizes, seed)
+        assert weight == pytest.approx(1), seed
+
+
+@pytest.mark.parametrize("once", [False, True])
+def test_a_schedule_that_advances_in_any_batch_keeps_ddps_rates(once):
+    model, rates = torch.nn.Linear(4, 1), []
+    optimizer = torch.optim.SGD(model.parameters(), lr=1.0)
+    scheduler = torch.optim.lr_scheduler.ExponentialLR(optimizer, 0.5)
+
+    def share(worker):
+        worker.parts = [13, 3]
+        worker.new_view(worker.size)
+
+    with Worker(size=2) as worker:
+        worker.on[2] = share
+        job = worker.join(model, optimizer)
+        job.track(scheduler)
+        loader = job.loader(DATA, batch_size=8, global_batch=16)
+        for _ in job.epochs():
+            is_first = True
+            for _ in loader:
+                if loader.is_last_of_step:
+                    rates.append(optimizer.param_groups[0]["lr"])
+                    optimizer.step()
+                if is_first or not once:
+                    scheduler.step()
+                is_first = loader.is_last_of_step
+    assert rates == [0.5**step for step in range(6)]
 
 
 def test_a_share_scales_the_update_of_an_adaptive_optimizer():

@@ -2,7 +2,8 @@
 """Finds out how a script's loss follows the size of its batch, and the number of batches in its step.
 
 The last operations of a loss give each of its terms a weight. The weights of a mean add up to the same total for every
-batch, and those of a sum grow with it. So the totals before and after a change of size tell the two apart.
+batch, and those of a sum grow with it. So the totals before and after a change of size tell the two apart. Where they
+also follow the lengths of sequences, only a difference beyond that noise counts.
 """
 
 from __future__ import annotations
@@ -10,6 +11,8 @@ from __future__ import annotations
 import itertools
 import math
 import operator
+import statistics
+from collections import deque
 from typing import Any, NamedTuple
 
 import torch
@@ -21,7 +24,11 @@ _SUM = 2  # torch's number for reduction="sum"
 _LINEAR = ("Add", "Sub", "Rsub", "Neg", "Sum", "Clone", "ToCopy")
 _SCALING = ("Mul", "Div")  # These are linear if only one of their inputs has a gradient.
 _MAX_NODES = 64
-_MAX_COMPARISONS = 64  # Each may wait for a GPU.
+_MAX_COMPARISONS = 64
+_MAX_LOOKS = 32  # at each size of a comparison. Each may wait for a GPU.
+_MIN_LOOKS = 6  # at both sizes together, to know their noise
+_NOISE_FACTOR = 4  # The standard errors that noise may explain.
+_ROUNDING = 0.005  # of a total in 16 bits
 _DOUBT = 0.01  # The squared error by which evidence must outweigh the first guess.
 
 
@@ -61,7 +68,7 @@ class _Look(NamedTuple):
 
 
 class LossScaling:
-    """Compares the first loss of a batch with the latest one that had the same terms.
+    """Compares the first losses of batches with the latest ones that had the same terms and other sizes.
 
     Attributes:
     errors: of each possible scaling, over the comparisons so far. A joining worker takes the others'.
@@ -70,23 +77,28 @@ class LossScaling:
     def __init__(self) -> None:
         self.errors = [0.0] * len(_SCALINGS)
         self._last: _Look | None = None
-        self._last_by_operations: dict[int, _Look] = {}
-        self._compared: set[tuple[Sizes, Sizes]] = set()
+        self._totals: dict[int, dict[Sizes, deque[Tensor]]] = {}  # by operations, with the latest sizes last
+        self._counted: dict[frozenset[Sizes], list[float]] = {}  # Each comparison's part of `errors`.
+        self._settled: set[frozenset[Sizes]] = set()
         self._is_plain_sum: bool | None = None
 
     def note(self, loss: Tensor, sizes: Sizes, divisor: int) -> None:
-        """Call before the backward pass. It waits for the device only at a change of sizes that is new."""
-        if len(self._compared) >= _MAX_COMPARISONS:
+        """Call before the backward pass. It waits for the device only for a while after a new change of sizes."""
+        if len(self._settled) >= _MAX_COMPARISONS:
             return
         self._last = look = _Look(sizes, *_weights_in(loss, int(sizes.batch), divisor))
-        before = self._last_by_operations.get(look.operations)
-        self._last_by_operations[look.operations] = look
-        if before is None or before.sizes == sizes or (before.sizes, sizes) in self._compared:
+        series = self._totals.setdefault(look.operations, {})
+        totals = series.pop(sizes, deque(maxlen=_MAX_LOOKS))
+        totals.append(look.total)
+        before, series[sizes] = next(reversed(series), None), totals
+        if before is None or (pair := frozenset((before, sizes))) in self._settled:
             return
-        self._compared.add((before.sizes, sizes))
-        growth = float(look.total / before.total)
-        for index, scaling in enumerate(_SCALINGS) if 0 < growth < math.inf else ():
-            self.errors[index] += math.log(growth * scaling.weight(before.sizes) / scaling.weight(sizes)) ** 2
+        errors, is_settled = _compare(before, series[before], sizes, totals)
+        former = self._counted.get(pair, [0.0] * len(_SCALINGS))
+        self.errors = [each - old + new for each, old, new in zip(self.errors, former, errors)]
+        self._counted[pair] = errors
+        if is_settled:
+            self._settled.add(pair)
 
     def best(self, divides: bool) -> Scaling:
         """Returns what fits the losses so far. `divides` is the guess until the number of batches has changed."""
@@ -108,9 +120,27 @@ class LossScaling:
         return min(candidates, key=lambda each: errors[each] + _DOUBT * sum(map(operator.ne, each, guess)))
 
 
+def _compare(before: Sizes, earlier: deque[Tensor], after: Sizes, later: deque[Tensor]) -> tuple[list[float], bool]:
+    """Returns each scaling's squared error beyond the noise, and whether more totals would tell nothing more."""
+    old, new = (torch.stack(list(totals)).log().tolist() for totals in (earlier, later))
+    nothing, looks = [0.0] * len(_SCALINGS), len(old) + len(new)
+    if not all(map(math.isfinite, old + new)):
+        return nothing, len(new) == _MAX_LOOKS
+    growth = statistics.fmean(new) - statistics.fmean(old)
+    misses = [abs(growth - math.log(each.weight(after) / each.weight(before))) for each in _SCALINGS]
+    squares = sum(len(logs) * statistics.pvariance(logs) for logs in (old, new))
+    deviation = math.sqrt(squares / max(1, looks - 2))
+    is_steady = deviation < _ROUNDING
+    if looks < _MIN_LOOKS and not (is_steady and min(misses) < _ROUNDING):
+        return nothing, False
+    noise = _NOISE_FACTOR * deviation * math.sqrt(1 / len(old) + 1 / len(new))
+    is_settled = len(new) == _MAX_LOOKS or (is_steady and looks >= _MIN_LOOKS)
+    return [max(0.0, miss - noise) ** 2 for miss in misses], is_settled
+
+
 @torch.no_grad()
 def _weights_in(loss: Tensor, samples: int, divisor: int) -> tuple[Tensor, Tensor | None, int]:
-    """Passes a gradient of 1 back through the loss's linear operations. That runs no hook, and frees nothing."""
+    """Passes a gradient of 1 back through the loss's linear operations. That leaves the graph as it is."""
     one = torch.full_like(loss, divisor, dtype=torch.float32)
     for scaler in made.alive(torch.amp.GradScaler):  # Its factor changes by itself.
         one = one / scaler.scale(torch.ones_like(one))
@@ -120,9 +150,8 @@ def _weights_in(loss: Tensor, samples: int, divisor: int) -> tuple[Tensor, Tenso
         if not pending:
             break
         node, weights, is_summed = pending.pop()
-        if visited < _MAX_NODES and _is_linear(node):
-            results = node(weights)
-            inputs = zip(node.next_functions, results if isinstance(results, tuple) else [results])
+        if visited < _MAX_NODES and _is_linear(node) and (results := _passed_through(node, weights)):
+            inputs = zip(node.next_functions, results)
             is_summed |= node.name().startswith("Sum")
             pending += [(source, each, is_summed) for (source, _), each in inputs if source is not None]
             continue
@@ -131,6 +160,15 @@ def _weights_in(loss: Tensor, samples: int, divisor: int) -> tuple[Tensor, Tenso
         if (is_summed or sums_itself) and weights.numel():
             peak = weights.abs().max() if peak is None else peak.maximum(weights.abs().max())
     return total, peak, visited
+
+
+def _passed_through(node: Any, weights: Tensor) -> tuple[Tensor, ...]:
+    """Returns nothing for a sum whose result was broadcast, since only torch's engine folds its weights back."""
+    try:
+        results = node(weights)
+    except RuntimeError:
+        return ()
+    return results if isinstance(results, tuple) else (results,)
 
 
 def _is_linear(node: Any) -> bool:

@@ -21,6 +21,9 @@ from .._base.dtensor import shard
 from .hooks import after_gradients, eager, register_first_post_hook
 from .loss_scaling import LossScaling, Scaling, Sizes
 
+# While its steps are DDP's, a process needs no scaling. It looks at these steps' losses, to be ready for a change.
+_FIRST_LOOKS, _STEPS_PER_LOOK = 32, 16
+
 _thread = threading.local()  # Its `weights` are those of the step that it trains, if any.
 
 
@@ -62,7 +65,7 @@ class SampleWeights:
         self.scaling = LossScaling()
         self._sizes: Sequence[int] = ()
         self._planned: tuple[float, int] | None = None
-        self._index = -1
+        self._index, self._steps = -1, 0
 
     def open(self) -> None:
         """From here on, the backward passes of a step are scaled."""
@@ -89,7 +92,13 @@ class SampleWeights:
 
     def end_step(self) -> None:
         _thread.weights = None
+        self._steps += 1
         self.begin_step((), None, 1.0)
+
+    @property
+    def splits_batch(self) -> bool:
+        """Whether the present step has several batches here, and would have one under DDP."""
+        return len(self._sizes) > 1 and self._planned is not None and self._planned[0] <= self._planned[1]
 
     @property
     def batch_factor(self) -> float:
@@ -108,7 +117,7 @@ class SampleWeights:
         if self.is_summed is not None:
             found = Scaling(self.is_summed, found.divides)
         if self.divides is not None:
-            found = Scaling(found.is_summed, self.divides)
+            found = found._replace(divides=self.divides)
         samples, batch_size = self._planned
         batches, own = math.ceil(samples / batch_size), self._sizes_with(batch)
         return batches * found.weight(Sizes(samples / batches, batches, samples)) * batch / own.step / found.weight(own)
@@ -125,7 +134,8 @@ class SampleWeights:
             return None
         # A batch in the middle of a step has the size of the first or the last.
         is_telling = not self._has_looked and self._index in (0, len(self._sizes) - 1)
-        if is_telling and None in (self.is_summed, self.divides) and type(losses[0]) is Tensor:
+        is_due = self._planned is not None or self._steps < _FIRST_LOOKS or self._steps % _STEPS_PER_LOOK == 0
+        if is_telling and is_due and None in (self.is_summed, self.divides) and type(losses[0]) is Tensor:
             self.scaling.note(losses[0], self._sizes_with(self._sizes[self._index]), self.divisor)
         self._has_looked = self._has_scaled = True
         factor = self.batch_factor * (self.share if self.precedes_mean else 1)

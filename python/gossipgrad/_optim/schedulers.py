@@ -85,6 +85,7 @@ class Schedulers:
         self._led: Counter[str] = Counter()  # steps in which a schedule without a count has changed the rate
         self._updated = False  # An optimizer has stepped in the present step.
         self._sees_updates = False
+        self._taken_back: set[Paced] = set()  # by begin_part(), in the present step
         self._is_abandoned = False  # The present step's update is dropped, and the step comes again.
 
     @property
@@ -136,6 +137,17 @@ class Schedulers:
             watched.save()
         self._saved = copy.deepcopy([{k: group[k] for k in _SCHEDULED if k in group} for group in self._groups()])
 
+    def begin_part(self, is_first: bool, is_last: bool) -> None:
+        """Call before each batch of a step that is one batch under DDP. Only the last may advance torch's schedulers."""
+        if is_first and not self._disturbed:
+            self._save()
+        for early in [each for each in self._watched if each not in self._own and each.has_advanced]:
+            early.undo()
+            self._taken_back.add(early)
+            self._restore_groups(early.optimizer)
+        if is_last and not self._disturbed:
+            self._saved = None
+
     def abandon_step(self) -> None:
         """Makes end_step() take this step back. Later would be too late: a new view hands one state to all workers."""
         self._is_abandoned = True
@@ -160,6 +172,9 @@ class Schedulers:
 
     def end_step(self) -> None:
         self._steps_seen += 1
+        while self._taken_back:
+            if not (early := self._taken_back.pop()).has_advanced:  # The script advances it only once in a step.
+                early.schedule.step()
         for watched in self._watched:
             watched.end_step(self._disturbed, self.ends_epoch)
         for own in self._own if self._saved else ():
@@ -202,10 +217,7 @@ class Schedulers:
                 for each in counts:
                     each.undo()
                     counts[each] += 1
-                for group, saved in self._changes(optimizer):
-                    for key, value in saved.items():
-                        # A compiled or captured optimizer holds on to its tensor.
-                        group[key] = group[key].copy_(value) if isinstance(group[key], torch.Tensor) else value
+                self._restore_groups(optimizer)
             before = learning_rates(optimizer)
             for turn in range(max(counts.values())):
                 for each, count in counts.items():
@@ -214,6 +226,12 @@ class Schedulers:
             for own in self._own:
                 if own in counts:
                     own.replace_rates(before, learning_rates(optimizer))
+
+    def _restore_groups(self, optimizer: Optimizer) -> None:
+        for group, saved in self._changes(optimizer):
+            for key, value in saved.items():
+                # A compiled or captured optimizer holds on to its tensor.
+                group[key] = group[key].copy_(value) if isinstance(group[key], torch.Tensor) else value
 
     def _groups(self) -> list[dict[str, Any]]:
         return [group for watched in self._watched for group in watched.optimizer.param_groups]

@@ -350,6 +350,8 @@ class Session:
             self.state.schedulers.begin_step(self.clock.position, self.clock.disturbed, self.clock.local_step)
             self._enter(Phase.IN_STEP)
             self.state.edits.forget()
+        if self.weights.splits_batch:
+            self.state.schedulers.begin_part(first, last)
         self.updates.set_batch(last)
 
     def begin_spare(self, before_step: bool) -> None:
