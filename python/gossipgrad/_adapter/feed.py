@@ -120,6 +120,11 @@ class Feed:
         return self.is_even and self.count == self.planned_batches
 
     @property
+    def is_within_ddps_batch(self) -> bool:
+        """Whether more batches follow in a step that is one batch under DDP."""
+        return self.accumulate == 1 and 0 < self.index < self.count
+
+    @property
     def is_done(self) -> bool:
         return self.is_started and (self._session.done or self._session.clock is not self._clock)
 

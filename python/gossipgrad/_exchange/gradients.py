@@ -112,7 +112,7 @@ class Gradients:
         if not self.armed:
             raise UsageError(
                 "optimizer.step() came before the last batch of a step, or outside the loop, so the gradients are "
-                "not averaged. With accumulate=, call it only `if loader.is_last_of_step`"
+                "not averaged. Call it only `if loader.is_last_of_step`, or inside accelerator.accumulate()"
             )
         self._in_closure = has_closure
         if not self._exchanged and not has_closure:  # the script has set .grad itself

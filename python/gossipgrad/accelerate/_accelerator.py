@@ -37,8 +37,7 @@ def _after_last_batch(name: str) -> Any:
     """Returns a method that waits for the step's whole gradient, which one batch gives under DDP."""
 
     def method(self: Replica, *args: Any, **kwargs: Any) -> Any:
-        feed = self.gossipgrad.feed
-        if feed.accumulate == 1 and 0 < feed.index < feed.count:
+        if self.gossipgrad.feed.is_within_ddps_batch:
             return torch.zeros(())
         return getattr(self._base, name)(*args, **kwargs)
 

@@ -51,6 +51,7 @@ class Loader:
         self.first = self.own_steps = self.remainder = self._loops = 0
         self.before_start: Callable[[], object] = lambda: None
         self._may_be_look = False  # A loop outside epochs() has begun the job, and is still in its first step.
+        self._counts_batches = False  # The script has trained a step of another length than DDP's without accumulate().
         self._iterators = weakref.WeakSet[Generator[Any, None, None]]()
 
     @property
@@ -139,7 +140,8 @@ class Loader:
         if feed.ends_round and feed.index == feed.count:  # what the script saves now must be the mean
             feed.advance()
         self._is_left, self._loops = bool(feed.count), self._loops + 1
-        if self._is_left and feed.is_disturbed and not feed.may_accumulate:
+        has_more_steps = self._counts_batches if feed.may_accumulate else feed.is_disturbed
+        if self._is_left and has_more_steps:
             self._member.warn(
                 "the script has left its loop before the job's end, so samples stay unread. If it stops by a count of "
                 "its own steps, give the Accelerator gradient_accumulation_steps and train inside accumulate(). "
@@ -190,6 +192,7 @@ class Loader:
         self._evaluations.begin_batch()
         if feed.may_accumulate and not self.uses_accumulate and self._evaluations.updates:
             world.session.keeps_share = True  # The script finds a step's end by its own count.
+            self._counts_batches |= feed.count != feed.planned_batches
 
 
 class Scheduler(AcceleratedScheduler):  # type: ignore[misc]  # it has no types
@@ -203,10 +206,11 @@ class Scheduler(AcceleratedScheduler):  # type: ignore[misc]  # it has no types
         return getattr(vars(self).get("scheduler"), name)
 
     def step(self, *args: Any, **kwargs: Any) -> None:
-        if not (self.step_with_optimizer and self.gradient_state.sync_gradients):
-            super().step(*args, **kwargs)
-            return
         feed, processes, scheduler = self.loader.feed, world.planned_size, self.scheduler
+        if not (self.step_with_optimizer and self.gradient_state.sync_gradients):
+            if self.step_with_optimizer or not feed.is_within_ddps_batch:
+                super().step(*args, **kwargs)
+            return
         due, own_steps = float(processes), self.loader.own_steps - self._own_steps
         if feed.count and own_steps:
             before = (feed.step + feed.offset + 1 - own_steps) * processes if self._passed is None else self._passed
