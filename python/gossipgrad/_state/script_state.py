@@ -32,6 +32,7 @@ from .tracked_objects import Tracked
 from .weight_blends import WeightBlends
 
 _MAX_SPARE_FROZEN_BYTES = 1 << 26
+_DIVISION = ("batch_size", "global_batch", "least_batch", "width")  # keys of a plan
 _Content = tuple[dict[str, torch.Tensor], dict[str, str]]  # of a file: tensors and metadata
 
 
@@ -280,13 +281,19 @@ class State:
         self.own_streams |= loop.get("own_streams", False)
         ratio, periods = own_per_epoch / (clock.per_epoch or 1) or 1.0, loop.get("periods", ())
         self.schedulers.resume(loop["planned"], loop["taken"], ratio, periods, self._script.asked_length)
+        has_same_plan = _lengths_in(loop["plan"]) == _lengths_in(clock.plan)
         if not self._has_trained:
-            rates = loop.get("rates") if loop["plan"] == clock.plan else None
+            rates = loop.get("rates") if has_same_plan else None
             self._first_rates.load(rates, loop.get("ends_epoch", True))
         self.replica.copies.note_loaded(loop.get("companions", []))
         if self.inherited:
             self._found.note_inherited()
         self.tracked.note_loaded()
-        if loop["plan"] == clock.plan:  # a resumed job may have been given more epochs
+        if has_same_plan:  # a resumed job may have been given more epochs
             clock.progress = loop["progress"]
             self.epoch = self.epoch if self.begun else loop["epoch"]
+
+
+def _lengths_in(plan: Plan) -> dict[str, object]:
+    """Returns the keys that say how long a job is, without those that say how a worker's step may be divided."""
+    return {key: value for key, value in plan.items() if key not in _DIVISION}
