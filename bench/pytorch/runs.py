@@ -30,7 +30,8 @@ ENVIRONMENT = {
 RESTARTING = ("ddp", "ddp-fp16", "ggrun")
 # torchrun notices a loss after our lease of 3 s instead of 15 s, and waits 3 s for further machines instead of 30 s.
 # Its agents poll only once a second, so that a shorter wait may miss some, which then cause another restart.
-RENDEZVOUS = "is_host=false,keep_alive_interval=1,keep_alive_max_attempt=3,last_call_timeout=3"
+# A loss during a restart costs it the timeout of its store, 10 s instead of 60 s, after which it exits.
+RENDEZVOUS = "is_host=false,keep_alive_interval=1,keep_alive_max_attempt=3,last_call_timeout=3,read_timeout=10"
 
 
 class Failed(Exception):
@@ -135,6 +136,7 @@ class Run:
             launcher += [f"--rdzv-conf={RENDEZVOUS}", f"--local-addr={self.address(host)}", "--max-restarts=1000"]
             # A shared store would keep the addresses of the last process group.
             variables = {"GOSSIPGRAD_LOCAL_RANK": str(slot), "TORCH_DISABLE_SHARE_RDZV_TCP_STORE": "1"}
+            variables["TORCH_ELASTIC_WORKER_IDENTICAL"] = "1"  # That spares each restart a wait for all agents.
             self.spawn(name, host, [*launcher, *program], **variables)
         else:
             self.spawn(name, host, self.script("train"), GOSSIPGRAD_LOCAL_RANK=str(slot))
@@ -175,8 +177,12 @@ class Run:
     def wait(self, what: str, condition: Callable[[], object], seconds: float = TIMEOUT_SECONDS) -> None:
         deadline = time.monotonic() + seconds
         while not condition():
-            for name, child in self.children.items():
-                if child.poll():
+            for name, child in list(self.children.items()):
+                if child.poll() and self.recipe.library.startswith("elastic") and name.startswith("worker-"):
+                    slot = int(name.removeprefix("worker-"))  # A supervisor starts torchrun again.
+                    self.lose(slot)
+                    self.start_worker(slot)
+                elif child.poll():
                     lines = self.cluster.log_of(name).read_text(errors="replace").strip().splitlines()
                     print(*lines[-20:], sep="\n", file=sys.stderr)
                     raise Failed(f"{name} exited with {child.returncode}: {''.join(lines[-1:])[:300]}")

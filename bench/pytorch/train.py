@@ -31,6 +31,7 @@ from torch.distributed.algorithms.ddp_comm_hooks.powerSGD_hook import PowerSGDSt
 import gossipgrad
 
 TIMEOUT = datetime.timedelta(seconds=120)
+ELASTIC_TIMEOUT = datetime.timedelta(seconds=10)  # What a loss costs while the workers meet.
 MAX_NORM = 1.0
 VALIDATION_ROWS = 512
 LEASE_MS = 3000  # gg-coordinator's default; torchft's own is 5000
@@ -207,7 +208,7 @@ class ElasticDdp(Ddp):
             raise TimeoutError("torchrun has not started all workers")
         if os.environ["RANK"] == "0":
             (self.directory / f"{os.getpid()}.start").touch()
-        dist.init_process_group("gloo", "env://", TIMEOUT)
+        dist.init_process_group("gloo", "env://", ELASTIC_TIMEOUT)
         slots = [0] * dist.get_world_size()
         dist.all_gather_object(slots, self.slot)
         speeds, self.counts = [self.recipe.speed(slot) for slot in slots], [0] * len(slots)
