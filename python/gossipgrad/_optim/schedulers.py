@@ -138,7 +138,7 @@ class Schedulers:
         self._saved = copy.deepcopy([{k: group[k] for k in _SCHEDULED if k in group} for group in self._groups()])
 
     def begin_part(self, is_first: bool, is_last: bool) -> None:
-        """Call before each batch of a step that is one batch under DDP. Only the last may advance torch's schedulers."""
+        """Call before each batch of a step that is one batch under DDP. Only the last advances a scheduler."""
         if is_first and not self._disturbed:
             self._save()
         for early in [each for each in self._watched if each not in self._own and each.has_advanced]:
