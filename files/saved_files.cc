@@ -18,12 +18,14 @@ namespace fs = std::filesystem;
 
 // Settings and tokenizers are often saved before the training, and are smaller than data.
 constexpr uint64_t kMaxEarlyFileBytes = 1 << 20;
+// This is STATX_ATTR_MOUNT_ROOT of Linux 5.8. The wheel is built with older headers.
+constexpr uint64_t kMountRootAttribute = 0x2000;
 
 // A volume keeps its files by itself, and may hold a whole data set.
 bool IsMountPoint(const fs::path& directory) {
   struct statx about = {};
   return statx(AT_FDCWD, directory.c_str(), 0, 0, &about) == 0 &&
-         (about.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
+         (about.stx_attributes & kMountRootAttribute) != 0;
 }
 
 // `directory` is relative to `root`, and is "" or ends in "/". Returns whether a file below it that
