@@ -263,15 +263,14 @@ TEST_F(PoolTest, AScriptThatReliesOnItsLengthGetsSharesAtTheEndOfItsLoop) {
 }
 
 TEST_F(PoolTest, NoSharesAreOrderedTooLateForTheEndOfALoop) {
-  loop_steps_ = 30;
-  batch_seconds_ = 0.5;
+  loop_steps_ = 100;
   StartPool({1, 1, 1, 1});
   // The speed changes ever nearer to the end of a loop.
-  for (uint64_t first = 20; first < loop_steps_; ++first) {
+  for (uint64_t first = 85; first < loop_steps_; ++first) {
     Steps(static_cast<int>(2 * loop_steps_ - step_ % loop_steps_ + first));
     machines_[3].speed = machines_[3].speed == 1 ? 0.4 : 1;
-    ASSERT_LT(StepsToNextView(100), 100);
-    EXPECT_GE(step_ % loop_steps_, 20U) << first;
+    ASSERT_LT(StepsToNextView(300), 300);
+    EXPECT_GE(step_ % loop_steps_, 75U) << first;
   }
 }
 
