@@ -31,6 +31,7 @@
 #include "coordinator/state/scheduling/placement.h"
 #include "coordinator/state/scheduling/reachability.h"
 #include "coordinator/state/tuning/retune.h"
+#include "coordinator/state/tuning/shares.h"
 
 namespace gg {
 namespace {
@@ -87,7 +88,10 @@ Decision OnProgress(const Job& job, Rank rank, const input::WorkerProgress& in, 
 Decision OnIncident(const Job& job, Rank rank, const input::WorkerIncident& in, absl::Time now) {
   Decision decision;
   const IncidentRow row = ParseIncident(in.reason);
-  JobNote note{now, row.warning, std::string(row.event),
+  // A slower machine is late until it has its share. A lasting cause gets a warning of its own.
+  const bool is_expected =
+      row.kind == IncidentKind::kLate && !in.partner.empty() && SharesBySpeed(job);
+  JobNote note{now, row.warning && !is_expected, std::string(row.event),
                absl::StrCat(Describe(job, rank), in.partner.empty() ? "" : " reports", " at step ",
                             job.steps.first + in.step, ": ", in.reason,
                             in.partner.empty() ? "" : absl::StrCat(", partner ", in.partner),
