@@ -261,6 +261,15 @@ void SetScriptResult(const Job& job, JobResult* result) {
   }
 }
 
+// The members' reports lack the samples of the workers that have left, but not the time.
+double Throughput(const Job& job, uint64_t members_samples, double train_seconds) {
+  const std::optional<SpeedUse>& use = job.progress.total_speed_use;
+  const bool has_lost_samples = !job.gone.empty() || job.restarts > 0;
+  if (has_lost_samples && use.has_value() && !job.members[0].progress.sharing.draws_own_batches)
+    return use->used_ratio * use->samples_per_second;
+  return Ratio(static_cast<double>(members_samples), train_seconds);
+}
+
 }  // namespace
 
 int64_t TotalEpochs(const Job& job) {
@@ -314,11 +323,10 @@ JobResult Aggregate(const Job& job) {
   result.model_checksum = zero.model_checksum;
   result.test_accuracy = Ratio(static_cast<double>(correct), static_cast<double>(average_samples));
   result.test_loss = Ratio(loss_sum, static_cast<double>(average_samples));
-  result.samples_per_second = Ratio(static_cast<double>(samples), result.train_seconds);
+  result.samples_per_second = Throughput(job, samples, result.train_seconds);
   result.consensus_distance = averaged ? std::sqrt(squared_distance / size) : -1;
   if (average_samples == 0) result.test_accuracy = result.test_loss = -1;
   result.test_top5_accuracy = Top5Accuracy(job);
-  // Workers of release 0.5.0 assess nothing.
   if (result.assessment.samples != average_samples) result.assessment = {};
   if (result.assessment.kept_epoch > 0) TakeWrittenModel(job, &result);
   const TestFigures figures = {

@@ -128,11 +128,11 @@ SpeedUse::Limit ExplainImbalance(const Job& job, const MeasuredMembers& members,
                  "the script relies on len(loader), so new shares wait for the end of its loop; "
                  "shorter epochs or rounds get them sooner");
   }
-  return {.cause = speed_limit::kCompute,
-          .worker_id = slowest.id(),
-          .message = absl::StrCat("worker ", slowest.id(),
-                                  " computes longer than the others; it gets fewer samples if that "
-                                  "lasts")};
+  return {
+      .cause = speed_limit::kCompute,
+      .worker_id = slowest.id(),
+      .message = absl::StrCat("worker ", slowest.id(),
+                              " computes longer than the others until its share fits its speed")};
 }
 
 // Says why even the slowest member waits.

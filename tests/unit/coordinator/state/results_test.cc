@@ -90,6 +90,14 @@ TEST(AggregateTest, EveryNumberIsWhatTheWireContractSays) {
                                                 Pair("forward", DoubleNear(3, 1e-12))));
 }
 
+TEST(AggregateTest, TheThroughputIncludesWorkersThatHaveLeft) {
+  Job job = TwoFinished();
+  job.progress.total_speed_use = {.seconds = 5, .samples_per_second = 4000, .used_ratio = 0.75};
+  EXPECT_DOUBLE_EQ(Aggregate(job).samples_per_second, 12900.0 / 5);
+  job.gone.emplace_back();
+  EXPECT_DOUBLE_EQ(Aggregate(job).samples_per_second, 3000);
+}
+
 TEST(AggregateTest, EpochsAreMeansOverWorkersAndSumsOverSlices) {
   Job job = TwoFinished();
   job.members[0].epochs = {{1, {1, 2.0, false, 0, 0}}, {2, {2, 1.0, true, 40, 50}}};
