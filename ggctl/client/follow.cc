@@ -238,7 +238,8 @@ OutcomeRows SummaryRows(const v1::Job& job) {
     }
     if (r.class_names_size() > 0)
       rows.emplace_back(r.regression() ? "targets" : "classes", ClassesText(r));
-    if (r.train_loss_size() > 0) {
+    // A script may have logged no loss in its last round.
+    if (r.train_loss_size() > 0 && !(RunsScript(job) && std::isnan(*r.train_loss().rbegin()))) {
       rows.emplace_back("train loss", absl::StrFormat("%.4f in the last %s",
                                                       *r.train_loss().rbegin(), EpochWord(job)));
     }
