@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "core/hex.h"
 #include "core/spec/averages.h"
 #include "core/spec/exchange/coded.h"
 #include "core/spec/exchange/plan.h"
@@ -40,7 +40,7 @@ constexpr uint64_t kMinExchangesJudged = 10;
 constexpr size_t kNoteBytesPerWeight = 4;
 
 std::string NotesIn(const ScriptFrame& request) {
-  return absl::HexStringToBytes(TextIn(request.keys, "notes"));
+  return BytesFromHex(TextIn(request.keys, "notes"));
 }
 
 std::optional<double> LossIn(const NamedNumbers& numbers) {
