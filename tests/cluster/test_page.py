@@ -63,6 +63,7 @@ class Served(ClusterTest):
 
         cluster.ggctl("cancel", "long")
         wait_for(lambda: document(ui, "/api/v1/jobs/long")["status"]["state"] == "Cancelled", "the end")
+        wait_for(lambda: "Delivering" not in get(cluster.coordinator, "/api/v1/jobs/long")[1], "the workers' end")
         for path, verb in (("/api/v1/jobs", ("get", "jobs")), ("/api/v1/jobs/long", ("describe", "job", "long"))):
             self.assertEqual(document(cluster.coordinator, path), json.loads(cluster.ggctl(*verb, "-o", "json").stdout))
         history = document(cluster.coordinator, "/api/v1/jobs/long/history")
