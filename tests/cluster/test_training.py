@@ -56,7 +56,10 @@ class Scaling(ClusterTest):
                 self.assertEqual(result["state"], "Succeeded")
                 if workers > 1:
                     costs[workers >= 8].add((result["messages_per_step"], result["sent_bytes_per_step"]))
-        self.assertEqual([len(each) for each in costs.values()], [1, 1], costs)
+        for each in costs.values():
+            messages, sizes = zip(*each)
+            self.assertEqual(len(set(messages)), 1, costs)
+            self.assertLess(max(sizes) / min(sizes), 1.01, costs)  # The values decide which blocks are too fine for int8.
 
 
 class TenEpochs(ClusterTest):
