@@ -103,7 +103,7 @@ coordinator:
     # -- Port for ggctl and workers
     # @schema {$ref: port}
     grpc: 7070
-    # -- Plain HTTP port of /livez, /readyz and /metrics. Without TLS, it also serves the live page, with all jobs and all that their scripts print, to whoever reaches it. With TLS, it has no page of jobs, and /metrics answers other Pods only with `monitoring.scrape.enabled` or --public-metrics
+    # -- Plain HTTP port of /livez, /readyz and /metrics. Without TLS, it also shows all jobs and their output to whoever reaches it. With TLS, other Pods get /metrics only with `monitoring.scrape.enabled`
     # @schema {$ref: port}
     http: 7071
   service:
