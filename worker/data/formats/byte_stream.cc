@@ -37,10 +37,19 @@ uint64_t ByteStream::MostThatCanFollow() const {
   return total - std::min(total, offset_);
 }
 
+// zlib reads ahead. Since 1.3.2, each call forgets that the one before has met the file's end early.
+void ByteStream::NoteEarlyEnd() {
+  int code = Z_OK;
+  gzerror(content_, &code);
+  is_cut_short_ |= code == Z_BUF_ERROR;
+}
+
 absl::Status ByteStream::LastError() const {
   int code = Z_OK;
   const absl::string_view message = gzerror(content_, &code);
-  if (code == Z_OK) return absl::OkStatus();
+  if (code == Z_OK && !is_cut_short_) return absl::OkStatus();
+  if (code == Z_OK)
+    return Damage(offset_, "gzip data", "valid data", "an error (zlib: unexpected end of file)");
   // zlib begins with "<fd:3>: ".
   const absl::string_view reason = message.substr(message.find(' ') + 1);
   if (code == Z_MEM_ERROR) return absl::ResourceExhaustedError(name_ + ": no memory for zlib");
@@ -57,6 +66,7 @@ absl::Status ByteStream::Damage(uint64_t offset, absl::string_view what, absl::s
 
 absl::Status ByteStream::Read(absl::Span<uint8_t> out, absl::string_view what) {
   const size_t count = gzfread(out.data(), 1, out.size(), content_);
+  if (count == out.size()) NoteEarlyEnd();
   offset_ += count;
   if (count == out.size()) return observer_ ? observer_(out) : absl::OkStatus();
   GG_RETURN_IF_ERROR(LastError());
@@ -76,7 +86,10 @@ absl::Status ByteStream::Skip(uint64_t count, absl::string_view what) {
 }
 
 absl::StatusOr<bool> ByteStream::AtEnd() {
-  if (gzungetc((gzgetc)(content_), content_) >= 0) return false;
+  const int next = (gzgetc)(content_);
+  if (next >= 0) NoteEarlyEnd();
+  // This also clears an early end that zlib 1.3.2 reports behind a whole file that fills its buffer.
+  if (gzungetc(next, content_) >= 0) return false;
   GG_RETURN_IF_ERROR(LastError());
   return true;
 }

@@ -64,6 +64,7 @@ class ByteStream {
   ByteStream(const DataFile& file, gzFile_s* content);  // takes `content`
   // Why zlib has delivered too little; OK at the regular end.
   absl::Status LastError() const;
+  void NoteEarlyEnd();  // Call it after each of zlib's reads that has got all its bytes.
 
   const std::string name_;
   const uint64_t stored_bytes_;
@@ -71,6 +72,7 @@ class ByteStream {
   const bool packed_;
   Observer observer_;
   uint64_t offset_ = 0;
+  bool is_cut_short_ = false;
 };
 
 }  // namespace gg
