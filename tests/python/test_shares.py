@@ -221,11 +221,13 @@ def test_new_shares_wait_for_the_end_of_a_loop_whose_length_was_told(tmp_path):
         assert all(count == length for (_, length), count in counts.items()), counts
 
 
-def test_after_a_loss_all_loops_end_at_one_step_within_their_lengths(tmp_path):
-    workers = run_unequal(tmp_path, "loses_a_worker", "gossip-grad", speeds=("1", "0.99", "1"))
+@pytest.mark.parametrize("loop", ["loses_a_worker", "loses_in_a_round"])
+def test_after_a_loss_all_loops_end_at_one_step_within_their_lengths(tmp_path, loop):
+    workers = run_unequal(tmp_path, loop, "gossip-grad", speeds=("1", "0.99", "1"))
     survivor = next(worker for worker in workers if worker["speed"] < 1)
     assert all(len(set(steps)) == 1 for steps in survivor["ends"]), survivor["ends"]
     assert survivor["ends"][0][0] < 24
+    assert "round" not in loop or all(len(set(biases)) == 1 for biases in survivor["biases"])
     assert survivor["batches"][-1]["step"] == 49
     for worker in workers:
         counts = collections.Counter((batch["epoch"], batch["length"]) for batch in worker["batches"])

@@ -106,8 +106,8 @@ class Loader:
     def __len__(self) -> int:
         """This worker's batches in an epoch with its present share, or more if it has taken over those of others.
 
-        A loop for which the script has asked this is no longer: new shares wait for its end. A round, and the last loop
-        of a script that counts its epochs itself, cannot leave samples to another loop: a fault makes them grow.
+        A loop for which the script has asked this is no longer: new shares wait for its end, and after a fault it
+        leaves samples to the next. Only the last loop of a script that counts its epochs itself has none, and grows.
         """
         if self._shard.samples == ENDLESS:
             raise TypeError("a stream without a length gives a loader without one")
@@ -135,12 +135,15 @@ class Loader:
 
     def _next_length(self) -> int:
         session, shard = self._session, self._shard
-        steps = -(-shard.samples // (shard.view_samples or self._length.step_samples(self._workers())))
-        if not self._in_epochs or session.done or session.clock.in_rounds:
+        step_samples = shard.view_samples or self._length.step_samples(self._workers())
+        steps = -(-shard.samples // step_samples)
+        is_running = self._in_epochs and not session.done
+        behind = session.state.epoch - shard.epoch if is_running else 0
+        if not is_running or (session.clock.in_rounds and not (behind and shard.left)):
             return max(steps * self._per_step, 0 if session.done else shard.batches_left)
-        behind = session.state.epoch - shard.epoch
         spare = behind * self._lookahead.depth if self._lookahead and shard.left else 0
-        return max(steps, shard.steps_left + behind * steps) * self._per_step + spare
+        loop_steps = -(-session.clock.plan["samples"] // step_samples)
+        return max(steps, shard.steps_left + behind * loop_steps) * self._per_step + spare
 
     def __iter__(self) -> Iterator[Any]:
         loop = self._begin_loop()
@@ -221,7 +224,8 @@ class Loader:
         return answer
 
     def _room(self) -> list[int]:
-        if not (self._global_batch and self._loop and self._promised is not None and self._has_next_loop()):
+        ends_together = self._global_batch or self._session.clock.in_rounds
+        if not (ends_together and self._loop and self._promised is not None and self._has_next_loop()):
             return []
         left = max(0, self._promised - self._loop.taken)
         return [self._session.state.epoch, left, self.batch_size * self._worker.group.size]
@@ -293,7 +297,7 @@ class Loader:
         return shard.fetch(_END) if is_dealt else shard.fetch_again()
 
     def _has_next_loop(self) -> bool:
-        return not self._session.clock.in_rounds and self._loops_begun < self._epochs
+        return self._loops_begun < self._epochs
 
     def _exceeds(self, batches: int) -> bool:
         return self._has_next_loop() and self._promised is not None and batches > self._promised
@@ -366,18 +370,22 @@ class Loader:
             )
         while loop.held:
             self._begin_held(loop)
-        if not loop.is_over and self._has_step() and self._session.clock.in_rounds:
-            self._worker.warn(
-                "a round grew by the samples of a lost worker after its loop had ended, so the code behind "
-                "that loop has this worker's replica instead of the mean. Loop over the loader itself, to its end"
-            )
+        if not loop.is_over:
+            self._has_step()
         self._end_loop()
 
     def _end_loop(self) -> None:
         self._loop = self._promised = None
+        session = self._session
+        is_cut = self._pending is not None and self._pending.keys["epoch"] <= session.state.epoch
+        if is_cut and session.clock.in_rounds and self._worker.size > 1 and not session.unite():
+            self._worker.warn(
+                "the workers could not meet at the end of a round that a fault has cut short, so the code behind "
+                "that loop has this worker's replica instead of the mean"
+            )
         self._shard.release()
-        self._session.note_trained()
-        self._session.end_epoch()
+        session.note_trained()
+        session.end_epoch()
         if self._lookahead and self._worker.size > 1:
             self._lookahead.end_loop(self._warn_of_late_updates)
 

@@ -40,7 +40,7 @@ job.track(schedule := Schedule())
 for epoch in getattr(job, sys.argv[2])():
     length = len(loader)
     for index, batch in enumerate(prefetched(iter(loader))):
-        assert index < (length if sys.argv[2] == "epochs" else len(loader))
+        assert index < length
         if gossipgrad.local_rank() == 0 and (epoch, index) == (1, 4):
             os.kill(os.getpid(), 9)
         optimizer.zero_grad()

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Fits a line on workers of unequal speed, and writes down each batch and the final weights.
 
-unequal.py OUT accumulating|told_length|loses_a_worker|smaller_batches|own_data SPEED,...
+unequal.py OUT accumulating|told_length|loses_a_worker|loses_in_a_round|smaller_batches|own_data SPEED,...
 """
 
 import json
@@ -31,7 +31,7 @@ def make():
 def main(out, loop, speeds):
     model, optimizer, data = make()
     job = gossipgrad.join(model, optimizer)
-    speed, records, ends = float(speeds.split(",")[job.rank]), [], []
+    speed, records, ends, biases = float(speeds.split(",")[job.rank]), [], [], []
 
     def train(ids, inputs, targets, **more):
         time.sleep(SECONDS_PER_SAMPLE * len(ids) / speed)
@@ -50,19 +50,20 @@ def main(out, loop, speeds):
     else:
         sizes = {"batch_size": 5 if speed == 1 else 3, "global_batch": GLOBAL_BATCH}
         sizes = {"batch_size": 8} if loop == "smaller_batches" else sizes
-        loader = job.loader(data, epochs=EPOCHS, shuffle=False, **sizes)
-        for epoch in job.epochs():
-            length = len(loader) if loop in ("told_length", "loses_a_worker") else None
+        loader, loses = job.loader(data, epochs=EPOCHS, shuffle=False, **sizes), loop.startswith("loses")
+        for epoch in job.rounds() if loop == "loses_in_a_round" else job.epochs():
+            length = len(loader) if loses or loop == "told_length" else None
             for batch in loader:
                 train(*batch, epoch=epoch, length=length)
                 if loader.is_last_of_step:
                     update()
-                if loop == "loses_a_worker" and (job.rank, job.step) == (2, 5):
+                if loses and (job.rank, job.step) == (2, 5):
                     os.kill(os.getpid(), signal.SIGKILL)
             ends.append(job.gather(job.step))
+            biases.append(job.gather(model.bias.item()))
     job.finish()
     weights = torch.cat([model.weight[0], model.bias]).tolist()
-    result = {"speed": speed, "batches": records, "ends": ends, "weights": weights}
+    result = {"speed": speed, "batches": records, "ends": ends, "biases": biases, "weights": weights}
     pathlib.Path(out, f"worker-{os.getpid()}").write_text(json.dumps(result))
 
 

@@ -42,7 +42,9 @@ absl::StatusOr<EpochShare> ShardReader::BeginEpoch(uint64_t epoch) {
             .parts = has_samples_
                          ? PartsOfStep{view.samples, declared.rule.global_batch > 0, whole_batch}
                          : PartsOfStep{.samples = {1}}});
-    if (has_samples_ && declared.rule.global_batch > 0 && !declared.rounds && !shared_.alone()) {
+    // Only a framework's rounds have lengths of their own, and its loops are never cut.
+    const bool has_loader = has_samples_ && declared.lengths.empty();
+    if (has_loader && (declared.rule.global_batch > 0 || declared.rounds) && !shared_.alone()) {
       GG_ASSIGN_OR_RETURN(loop_end_, AgreeOnLoopEnd(shared_, *ledger_, epoch));
     }
   }
