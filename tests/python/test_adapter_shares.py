@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
+import extra_libraries
 import pytest
 from script_cluster import ROOT
 from test_cluster import local_run
@@ -55,7 +56,7 @@ def assert_like_ddp(out: Path, framework: str, cases: list[str], has_shares: boo
         ("accelerate", ["mean,length", "sum,accumulate"]),
         pytest.param(
             "transformers",
-            ["ignores-count,accumulate", "sum", "tokens,accumulate,drop-last", "tokens,small-memory"],
+            ["ignores-count,accumulate", "sum", "tokens,accumulate,drop-last", "tokens,small-memory,evaluates"],
             marks=pytest.mark.long,
         ),
         pytest.param(
@@ -65,6 +66,13 @@ def assert_like_ddp(out: Path, framework: str, cases: list[str], has_shares: boo
 )
 def test_shares_give_ddps_model_steps_and_logs(tmp_path: Path, framework: str, cases: list[str]) -> None:
     assert_like_ddp(tmp_path, framework, cases, has_shares=True)
+
+
+@pytest.mark.long
+def test_the_metrics_of_dpo_keep_no_shares_from_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    for name, value in extra_libraries.install("fine-tuning").items():
+        monkeypatch.setenv(name, value)
+    assert_like_ddp(tmp_path, "trl", ["dpo"], has_shares=True)
 
 
 @pytest.mark.long

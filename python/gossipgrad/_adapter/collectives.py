@@ -36,6 +36,8 @@ _STATISTICS = {
     ("transformers.trainer", "store_flos"),
     ("transformers.trainer_pt_utils", "nested_gather"),
     ("accelerate.accelerator", "gather_for_metrics"),
+    ("trl.trainer.dpo_trainer", "_compute_loss"),
+    ("trl.trainer.reward_trainer", "compute_loss"),
     *((f"{package}.trainer.connectors.logger_connector.result", "update") for package in _LIGHTNING),
     *((f"{package}.callbacks.timer", "_check_time_remaining") for package in _LIGHTNING),
 }

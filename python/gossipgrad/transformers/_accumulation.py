@@ -69,6 +69,7 @@ class Accumulation:
     args: Any
     state: Any
     _recent_counts: deque[Any] | None = None  # For the estimate of `num_items_in_batch`.
+    _evaluates = False
     _items_left = 0  # Of the present step.
     _own_tokens = 0  # Of this worker in the present step, if it is not as planned.
 
@@ -155,6 +156,24 @@ class Accumulation:
         if self.args.average_tokens_across_devices:
             factor *= self.gossipgrad.feed.fraction * world.planned_size / world.session.worker.group.size
         return count if count is None or math.isclose(factor, 1) else count * factor
+
+    def prediction_step(self, *args: Any, **kwargs: Any) -> Any:
+        """Divides each batch's loss by its own tokens, so that `eval_loss` does not depend on the present workers."""
+        self._evaluates = True
+        try:
+            return self._next.prediction_step(*args, **kwargs)
+        finally:
+            self._evaluates = False
+
+    def _get_num_items_in_batch(self, *args: Any, **kwargs: Any) -> Any:
+        if not (self._evaluates and self.args.average_tokens_across_devices):
+            return self._next._get_num_items_in_batch(*args, **kwargs)
+        self.args.average_tokens_across_devices = False
+        try:
+            count = self._next._get_num_items_in_batch(*args, **kwargs)
+        finally:
+            self.args.average_tokens_across_devices = True
+        return None if count is None else count * world.size  # The Trainer multiplies the loss by that size.
 
     def compute_loss(self, *args: Any, **kwargs: Any) -> Any:
         """Gives an evaluation the losses of the planned world, too."""

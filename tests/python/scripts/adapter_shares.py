@@ -5,6 +5,7 @@ Trains once for each case. In a job, the second worker takes five times as long 
 writes down its batches, and what must be as under DDP.
 """
 
+import copy
 import importlib
 import json
 import logging
@@ -24,7 +25,7 @@ from gossipgrad._adapter.world import world
 
 OUT, FRAMEWORK, IS_JOB = Path(sys.argv[1]), sys.argv[2], sys.argv[3] == "job"
 if IS_JOB:
-    importlib.import_module(f"gossipgrad.{FRAMEWORK}")
+    importlib.import_module(f"gossipgrad.{'transformers' if FRAMEWORK == 'trl' else FRAMEWORK}")
 STEP_SAMPLES = 8  # Of one process under DDP.
 sample_seconds = 0.008  # On the first worker.
 torch.manual_seed(0)
@@ -112,6 +113,42 @@ def with_transformers(case: Case, net: Net) -> None:
     net.accepts_loss_kwargs = "tokens" in case or "ignores-count" in case
     trainer = transformers.Trainer(net, args, train_dataset=DATA, callbacks=[Notes()])
     (gossipgrad.transformers.prepare(trainer) if IS_JOB else trainer).train()
+    if "evaluates" in case:  # Under DDP, this process computes what it would get alone.
+        with torch.no_grad():
+            batches = DataLoader(DATA[:40], args.per_device_eval_batch_size)
+            alone = [net.eval()(**each, num_items_in_batch=each["labels"].ne(-100).sum())["loss"] for each in batches]
+        case.numbers.append(trainer.evaluate(DATA[:40])["eval_loss"] if IS_JOB else torch.stack(alone).mean().item())
+
+
+def with_trl(case: Case, net: Net) -> None:
+    """Trains a Llama by DPO, in place of `net`."""
+    import datasets
+    import tokenizers
+    import transformers
+    import trl
+
+    characters = tokenizers.Tokenizer(tokenizers.models.BPE({chr(code): code for code in range(128)}, []))
+    tokenizer = transformers.PreTrainedTokenizerFast(tokenizer_object=characters, pad_token="\0", eos_token="\2")
+    rows = [f"{number**7:o}"[-12:] for number in range(100, 100 + len(DATA))]
+    pairs = [{"prompt": row[:4], "chosen": row[4:], "rejected": row[:5:-1]} for row in rows]
+    sizes = {"hidden_size": 8, "intermediate_size": 8, "num_hidden_layers": 1, "num_attention_heads": 1}
+    model = transformers.LlamaForCausalLM(transformers.LlamaConfig(vocab_size=128, **sizes))
+    reference = copy.deepcopy(model)
+
+    @model.model.embed_tokens.register_forward_pre_hook
+    def take_time(_: object, inputs: tuple[torch.Tensor]) -> None:
+        case.batches.append(len(inputs[0]) // 2)
+        compute(case.batches[-1])
+
+    args = trl.DPOConfig(
+        OUT / "run", use_cpu=True, disable_tqdm=True, report_to="none", optim="sgd", learning_rate=0.3, bf16=False,
+        num_train_epochs=case.epochs, per_device_train_batch_size=case.batch_size, save_strategy="no",
+        gradient_checkpointing=False, ddp_find_unused_parameters=False,
+    )  # fmt: skip
+    data = datasets.Dataset.from_list(pairs)
+    trainer = trl.DPOTrainer(model, reference, args, train_dataset=data, processing_class=tokenizer)
+    (gossipgrad.transformers.prepare(trainer) if IS_JOB else trainer).train()
+    case.numbers += model.lm_head.weight.flatten().tolist()
 
 
 def with_lightning(case: Case, net: Net) -> None:
