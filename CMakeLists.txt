@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 cmake_minimum_required(VERSION 4.4)
-project(gossipgrad VERSION 0.6.0 LANGUAGES C CXX
+project(gossipgrad VERSION 0.7.0 LANGUAGES C CXX
         DESCRIPTION "Training neural networks on clusters by gossip instead of all-reduce")
 
 list(APPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake")

@@ -5,7 +5,7 @@
 # No certificates are used: the network is private to this machine, and the coordinator is published on loopback only.
 services:
   coordinator:
-    image: ${GOSSIPGRAD_IMAGE:-localhost/gossipgrad/gossipgrad:0.6.0}
+    image: ${GOSSIPGRAD_IMAGE:-localhost/gossipgrad/gossipgrad:0.7.0}
     command: gg-coordinator --insecure-network --listen 0.0.0.0:7070 --http-listen 0.0.0.0:7071 --store /var/lib/gossipgrad/store.db
     ports: ["127.0.0.1:${GOSSIPGRAD_PORT:-7070}:7070"]
     volumes: ["store:/var/lib/gossipgrad"]
@@ -16,7 +16,7 @@ services:
     restart: on-failure
 
   worker:
-    image: ${GOSSIPGRAD_IMAGE:-localhost/gossipgrad/gossipgrad:0.6.0}
+    image: ${GOSSIPGRAD_IMAGE:-localhost/gossipgrad/gossipgrad:0.7.0}
     # Containers reach each other by hostname.
     command:
       - bash

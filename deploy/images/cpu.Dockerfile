@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # gg-coordinator, gg-worker and ggctl for machines without a GPU. From the project's root:
-#   docker build -f deploy/images/cpu.Dockerfile -t localhost/gossipgrad/gossipgrad:0.6.0 .
+#   docker build -f deploy/images/cpu.Dockerfile -t localhost/gossipgrad/gossipgrad:0.7.0 .
 # (podman 4 needs --build-arg PROGRAMS=source as well.) Without a container engine: deploy/images/build.
 ARG BASE_IMAGE=debian:12-slim
 # source: build the .deb of what is here. prebuilt: take the one that scripts/package has written on the same Debian:
@@ -24,7 +24,7 @@ COPY --from=built *.deb /package/
 FROM ${PROGRAMS} AS programs
 
 FROM ${BASE_IMAGE}
-ARG VERSION=0.6.0
+ARG VERSION=0.7.0
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="GossipGraD" \
       org.opencontainers.image.description="Trains neural networks on many machines by gossip instead of an all-reduce" \

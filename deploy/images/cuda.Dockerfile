@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # The image of cpu.Dockerfile with the device of NVIDIA GPUs. From the project's root, when that one is built:
-#   docker build -f deploy/images/cuda.Dockerfile -t localhost/gossipgrad/gossipgrad:0.6.0-cuda .
+#   docker build -f deploy/images/cuda.Dockerfile -t localhost/gossipgrad/gossipgrad:0.7.0-cuda .
 # Compiler and libraries are NVIDIA's packages on PyPI: its images are of other distributions than the libraries that the programs need.
 # Behind a proxy with certificates of its own: --secret id=certificates,src=/etc/ssl/certs/ca-certificates.crt
-ARG BASE_IMAGE=localhost/gossipgrad/gossipgrad:0.6.0
+ARG BASE_IMAGE=localhost/gossipgrad/gossipgrad:0.7.0
 ARG BUILD_IMAGE=debian:12-slim
 # As in cpu.Dockerfile.
 ARG PROGRAMS=source
@@ -35,7 +35,7 @@ COPY --from=built *.deb /package/
 FROM ${PROGRAMS} AS programs
 
 FROM ${BASE_IMAGE}
-ARG VERSION=0.6.0
+ARG VERSION=0.7.0
 USER 0
 # /usr/local/lib is where the loader searches; the licences have to come along.
 COPY --from=libraries /usr/local/cuda/lib/*.so.* /usr/local/lib/

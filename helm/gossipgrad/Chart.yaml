@@ -2,8 +2,8 @@ apiVersion: v2
 name: gossipgrad
 description: Trains neural networks on many machines; workers exchange their weights with one or two partners per step
 type: application
-version: 0.6.0
-appVersion: "0.6.0"
+version: 0.7.0
+appVersion: "0.7.0"
 kubeVersion: ">=1.29.0-0"
 maintainers:
   - name: The GossipGraD authors

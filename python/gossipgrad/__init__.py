@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from . import optim
     from ._onnx import export_onnx
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"
 __all__ = ["Error", "Job", "Loader", "Shards", "export_onnx", "join", "local_rank", "optim", "select_device"]
 __all__ += ["JobError", "LaunchError", "ScriptWarning", "StateError", "UsageError", "VersionError"]
 

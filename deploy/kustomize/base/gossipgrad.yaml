@@ -9,7 +9,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   maxUnavailable: 1
   selector:
@@ -27,7 +27,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 automountServiceAccountToken: false
 ---
 apiVersion: v1
@@ -39,7 +39,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 automountServiceAccountToken: false
 ---
 apiVersion: v1
@@ -51,7 +51,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 data:
   coordinator: gossipgrad-coordinator:7070
   tls: 'true'
@@ -67,7 +67,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -89,7 +89,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   type: ClusterIP
   publishNotReadyAddresses: true
@@ -114,7 +114,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -136,7 +136,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   replicas: 1
   serviceName: gossipgrad-coordinator-headless
@@ -169,7 +169,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: coordinator
-        image: localhost/gossipgrad/gossipgrad:0.6.0
+        image: localhost/gossipgrad/gossipgrad:0.7.0
         imagePullPolicy: IfNotPresent
         command:
         - gg-coordinator
@@ -254,7 +254,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   replicas: 2
   serviceName: gossipgrad-worker
@@ -290,7 +290,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: worker
-        image: localhost/gossipgrad/gossipgrad:0.6.0
+        image: localhost/gossipgrad/gossipgrad:0.7.0
         imagePullPolicy: IfNotPresent
         command:
         - gg-worker

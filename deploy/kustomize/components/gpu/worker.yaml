@@ -9,7 +9,7 @@ spec:
         - {key: nvidia.com/gpu, operator: Exists, effect: NoSchedule}
       containers:
         - name: worker
-          image: localhost/gossipgrad/gossipgrad:0.6.0-cuda
+          image: localhost/gossipgrad/gossipgrad:0.7.0-cuda
           env:
             - {name: NVIDIA_DRIVER_CAPABILITIES, value: "compute,utility"}
           resources:

@@ -8,7 +8,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
   name: gossipgrad-run
 spec:
   selector:
@@ -32,7 +32,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
   name: gossipgrad-worker
 spec:
   selector:
@@ -57,7 +57,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
   name: gossipgrad-alerts
 spec:
   groups:
@@ -421,7 +421,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
   name: gossipgrad-recording
 spec:
   groups:
@@ -517,7 +517,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
   name: gossipgrad-coordinator
 spec:
   selector:

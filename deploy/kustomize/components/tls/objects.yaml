@@ -9,7 +9,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   isCA: true
   commonName: gossipgrad-ca
@@ -33,7 +33,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   secretName: gossipgrad-client-tls
   commonName: client
@@ -65,7 +65,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   secretName: gossipgrad-coordinator-tls
   commonName: coordinator
@@ -97,7 +97,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   secretName: gossipgrad-submit-tls
   commonName: submit
@@ -129,7 +129,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   secretName: gossipgrad-worker-tls
   commonName: worker
@@ -161,7 +161,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   selfSigned: {}
 ---
@@ -174,7 +174,7 @@ metadata:
     app.kubernetes.io/instance: gossipgrad
     app.kubernetes.io/name: gossipgrad
     app.kubernetes.io/part-of: gossipgrad
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   ca:
     secretName: gossipgrad-ca
