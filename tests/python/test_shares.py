@@ -107,6 +107,19 @@ def test_the_lengths_of_sequences_do_not_spoil_a_mean_over_tokens(sizes):
         assert weight == pytest.approx(1), seed
 
 
+def test_a_scaled_sum_is_recognised_from_nearly_equal_batches():
+    weights, scale = SampleWeights(), torch.ones((), requires_grad=True)
+    weights.open()
+    for step in [[16, 16]] * 3 + [[15, 16, 16, 16]] * 2:
+        weights.begin_step(step, (32, 16), 1.0)
+        scale.grad = None
+        for index, size in enumerate(step):
+            weights.begin_batch(index == len(step) - 1)
+            (scale.expand(size).square().sum() / 64).backward()
+        weights.end_step()
+        assert float(scale.grad) == pytest.approx(1)
+
+
 @pytest.mark.parametrize("once", [False, True])
 def test_a_schedule_that_advances_in_any_batch_keeps_ddps_rates(once):
     model, rates = torch.nn.Linear(4, 1), []

@@ -131,10 +131,12 @@ def _compare(before: Sizes, earlier: deque[Tensor], after: Sizes, later: deque[T
     squares = sum(len(logs) * statistics.pvariance(logs) for logs in (old, new))
     deviation = math.sqrt(squares / max(1, looks - 2))
     is_steady = deviation < _ROUNDING
-    if looks < _MIN_LOOKS and not (is_steady and min(misses) < _ROUNDING):
+    if is_steady and min(misses) < _ROUNDING:  # An exact fit refutes the others, also where the sizes differ little.
+        return [0.0 if miss < 2 * _ROUNDING else max(miss**2, 2 * _DOUBT) for miss in misses], looks >= _MIN_LOOKS
+    if looks < _MIN_LOOKS:
         return nothing, False
     noise = _NOISE_FACTOR * deviation * math.sqrt(1 / len(old) + 1 / len(new))
-    is_settled = len(new) == _MAX_LOOKS or (is_steady and looks >= _MIN_LOOKS)
+    is_settled = len(new) == _MAX_LOOKS or is_steady
     return [max(0.0, miss - noise) ** 2 for miss in misses], is_settled
 
 
