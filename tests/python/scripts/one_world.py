@@ -112,7 +112,7 @@ def lightning_has_a_slow_main_process_and_then_loses_it():
 
     class Module(pl.LightningModule):
         def training_step(self, batch):
-            time.sleep(0.3 if self.trainer.is_global_zero else 0.01)
+            time.sleep(len(batch) * (0.1 if self.trainer.is_global_zero else 0.05))
             note(f"steps-{self.global_rank}")
             self.manual_backward(loss_of(batch))
             self.optimizers().step()
