@@ -14,6 +14,7 @@ import math
 import re
 import struct
 import sys
+from collections.abc import Iterable, Sequence
 from typing import Any, BinaryIO
 
 NO_PYARROW = 3  # Exit statuses, as in python_process.h.
@@ -92,6 +93,14 @@ class Column:
     def header(self) -> list[str]:
         return [f"{self.name}_{i}" for i in range(self.width)] or [one_line(self.name)]
 
+    def cell_columns(self, values: list[Any], kind: Any) -> Iterable[Sequence[Any]]:
+        """Returns the cells of these values by column. `kind` is their type in Arrow."""
+        if not (pa.types.is_integer(kind) or pa.types.is_floating(kind)):
+            return zip(*map(self.cells, values))
+        # The csv module writes a number as cells() does, and None as an empty cell. Only NaN differs from itself.
+        missing_label = -1 if self.names else None
+        return [[None if value != value or value == missing_label else value for value in values]]
+
     def cells(self, value: Any) -> list[Any]:
         if self.width:
             is_whole = value is not None and len(value) == self.width
@@ -154,8 +163,9 @@ def convert(path: str, output: Output) -> dict[str, Any]:
             columns = [Column(name, names[name], first) for name, first in zip(others, values)]
             # With an index as its first column, no row is empty.
             table.writerow(["", *(name for column in columns for name in column.header())])
-        for i in range(batch.num_rows):
-            table.writerow([row + i, *(cell for column, of in zip(columns, values) for cell in column.cells(of[i]))])
+        kinds = [batch.column(name).type for name in others]
+        cells = [each for column, *of in zip(columns, values, kinds) for each in column.cell_columns(*of)]
+        table.writerows(zip(range(row, row + batch.num_rows), *cells))
         row += batch.num_rows
         if images:
             write_images(batch.column(images[0]).to_pylist(), output, image_offsets)
