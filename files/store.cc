@@ -212,6 +212,8 @@ absl::Status FileStore::CheckRoom(const Artifact& artifact, uint64_t bytes,
         "; `ggctl delete` finished jobs, or raise gg-coordinator --files-gib"));
   }
   const uint64_t free_bytes = FreeDiskBytes();
+  // Only a disk that is nearly full needs the walk that tells which blocks have arrived.
+  if (promised + held <= free_bytes) return absl::OkStatus();
   promised += BytesLeft(held, BytesBelow(layout_.blocks()));
   if (promised <= free_bytes) return absl::OkStatus();
   return absl::ResourceExhaustedError(

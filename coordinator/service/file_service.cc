@@ -101,13 +101,7 @@ absl::StatusOr<std::set<std::string>> NamesInUse(CoordinatorLoop& loop) {
 }
 
 absl::StatusOr<SparedSaves> SavesInUse(CoordinatorLoop& loop) {
-  return AskAndWait<SparedSaves>(loop, [](const ClusterState& state) {
-    SparedSaves saves;
-    for (const auto& [number, job] : state.jobs) {
-      if (job.uploads.size() > 1) saves[job.id] = NeededSaves(state, job);
-    }
-    return saves;
-  });
+  return AskAndWait<SparedSaves>(loop, NeededSavesByJob);
 }
 
 absl::StatusOr<std::vector<std::string>> OldJobs(CoordinatorLoop& loop) {

@@ -20,9 +20,9 @@ const urgency = (job) => (trains(job) ? 0 : isOver(job) ? 2 : 1);
 const begun = (job) => (job.status.progress?.step ?? 0) > 0;
 
 /** A name can be used again once its job is over: older ones are found by their id. */
-function addressOf(job, jobs) {
-  const newest = jobs.findLast((other) => other.metadata.name === job.metadata.name);
-  return newest === job ? job.metadata.name : job.metadata.id;
+function withAddresses(jobs) {
+  const newest = new Map(jobs.map((job) => [job.metadata.name, job]));
+  return jobs.map((job) => ({job, address: newest.get(job.metadata.name) === job ? job.metadata.name : job.metadata.id}));
 }
 
 function drawName(cell, {job, address}) {
@@ -97,7 +97,7 @@ export class JobsView {
     setText(this.addWorker, addWorkerCommand(server));
     const jobs = (await get('jobs?brief=1', signal)).items;
     // The document has the oldest first.
-    const rows = jobs.map((job) => ({job, address: addressOf(job, jobs)})).reverse();
+    const rows = withAddresses(jobs).reverse();
     rows.sort((a, b) => urgency(a.job) - urgency(b.job));
     const open = jobs.filter((job) => !isOver(job)).length;
     setText(this.count, jobs.length === 0 ? '' : `${count(open, 'job')} under way, ${thousands(jobs.length - open)} over`);

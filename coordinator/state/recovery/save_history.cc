@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <ranges>
 #include <utility>
 #include <vector>
 
@@ -126,7 +127,9 @@ std::string RestoredSave(const ClusterState& state, const Job& job) {
   return usable.empty() ? "" : usable.front();
 }
 
-std::set<std::string> NeededSaves(const ClusterState& state, const Job& job) {
+namespace {
+
+std::set<std::string> SavesThatItNeeds(const Job& job) {
   std::set<std::string> needed;
   if (!job.saves.loaded.name.empty()) needed.insert(job.saves.loaded.name);
   if (const JobCheckpoint* const last = LastKeptCheckpoint(job)) needed.insert(last->name);
@@ -135,11 +138,34 @@ std::set<std::string> NeededSaves(const ClusterState& state, const Job& job) {
     const std::string& newest = *std::ranges::max_element(job.saves.skipped, {}, IdOf);
     if (IdOf(newest) > IdOf(job.saves.loaded.name)) needed.insert(newest);
   }
-  for (const auto& [number, heir] : state.jobs) {
-    if (IsFinal(heir.state) || heir.spec.checkpoint.resume_job != job.id) continue;
-    if (const std::optional<CheckpointId> chosen = ChosenSaveOf(heir))
-      needed.insert(NameOf(*chosen));
-    needed.insert(heir.saves.loaded.name);
+  return needed;
+}
+
+// `heir` resumes from another job, whose saves `needed` names.
+void AddSavesOfHeir(const Job& heir, std::set<std::string>& needed) {
+  if (IsFinal(heir.state)) return;
+  if (const std::optional<CheckpointId> chosen = ChosenSaveOf(heir)) needed.insert(NameOf(*chosen));
+  needed.insert(heir.saves.loaded.name);
+}
+
+}  // namespace
+
+std::set<std::string> NeededSaves(const ClusterState& state, const Job& job) {
+  std::set<std::string> needed = SavesThatItNeeds(job);
+  for (const Job& heir : state.jobs | std::views::values) {
+    if (heir.spec.checkpoint.resume_job == job.id) AddSavesOfHeir(heir, needed);
+  }
+  return needed;
+}
+
+std::map<std::string, std::set<std::string>> NeededSavesByJob(const ClusterState& state) {
+  std::map<std::string, std::set<std::string>> needed;
+  for (const Job& job : state.jobs | std::views::values) {
+    if (job.uploads.size() > 1) needed[job.id] = SavesThatItNeeds(job);
+  }
+  for (const Job& heir : state.jobs | std::views::values) {
+    if (const auto found = needed.find(heir.spec.checkpoint.resume_job); found != needed.end())
+      AddSavesOfHeir(heir, found->second);
   }
   return needed;
 }

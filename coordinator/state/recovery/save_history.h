@@ -8,6 +8,7 @@
 #ifndef GOSSIPGRAD_COORDINATOR_STATE_RECOVERY_SAVE_HISTORY_H_
 #define GOSSIPGRAD_COORDINATOR_STATE_RECOVERY_SAVE_HISTORY_H_
 
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -22,6 +23,8 @@ std::set<std::string> HiddenSaves(const ClusterState& state, const Job& job);
 std::string RestoredSave(const ClusterState& state, const Job& job);
 // Returns the saves that no rotation may delete.
 std::set<std::string> NeededSaves(const ClusterState& state, const Job& job);
+// Returns the same by id, for all jobs that have several uploads.
+std::map<std::string, std::set<std::string>> NeededSavesByJob(const ClusterState& state);
 // Returns the newest whole checkpoint that a restart could take, of any kind of job, or null.
 const JobCheckpoint* LastKeptCheckpoint(const Job& job);
 

@@ -101,8 +101,8 @@ absl::StatusOr<std::vector<v1::Job>> SelectedJobs(JobClient& client, const GetOp
 }
 
 absl::StatusOr<ResourceList> LookAtJobs(JobClient& client, const GetOptions& options) {
-  GG_ASSIGN_OR_RETURN(std::vector<v1::Job> jobs,
-                      SelectedJobs(client, options, UsesDocuments(options.form)));
+  const bool documents = UsesDocuments(options.form);
+  GG_ASSIGN_OR_RETURN(std::vector<v1::Job> jobs, SelectedJobs(client, options, documents));
   ResourceList listing;
   listing.kind = "JobList";
   listing.things = "jobs";
@@ -111,8 +111,9 @@ absl::StatusOr<ResourceList> LookAtJobs(JobClient& client, const GetOptions& opt
     // Steps and losses change all the time.
     const std::string state = absl::StrCat(StateName(job.state()), " ", CountMembers(job), " ",
                                            static_cast<int64_t>(job.progress().epoch()));
-    listing.entries.push_back(
-        {absl::StrCat("job/", job.spec().name()), JobToJson(job), job.id(), state});
+    listing.entries.push_back({absl::StrCat("job/", job.spec().name()),
+                               documents ? JobToJson(job) : nlohmann::ordered_json(), job.id(),
+                               state});
   }
   listing.table = [jobs = std::move(jobs)](const std::vector<size_t>& places, bool wide) {
     return JobTable(Picked(jobs, places), wide);

@@ -202,6 +202,7 @@ TEST_F(RestartsTest, ASaveThatAStartHasLoadedIsNeverSkippedOrRotatedAway) {
   EXPECT_THAT(Events("SaveSkipped"), IsEmpty());
   SaveAndUpload(30);
   EXPECT_THAT(NeededSaves(state_, job()), testing::Contains(kSecondSave));
+  EXPECT_EQ(NeededSavesByJob(state_).at(job().id), NeededSaves(state_, job()));
 }
 
 TEST_F(RestartsTest, LostMachinesEndOnlyAJobThatNeverAdvances) {
