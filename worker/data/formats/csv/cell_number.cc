@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "worker/data/formats/csv/cell_number.h"
 
+#include <algorithm>
 #include <cmath>
 #include <limits>
 #include <string>
@@ -23,7 +24,10 @@ constexpr absl::string_view kCurrencySigns[] = {"US$", "R$",  "$",   "â‚¬",   "Â
 
 std::optional<double> PlainNumber(absl::string_view text) {
   double value = 0;
-  if (text.find_first_not_of("0123456789.eE+-") != text.npos || !absl::SimpleAtod(text, &value) ||
+  const auto is_plain = [](char c) {
+    return absl::ascii_isdigit(c) || c == '.' || c == 'e' || c == 'E' || c == '+' || c == '-';
+  };
+  if (!std::ranges::all_of(text, is_plain) || !absl::SimpleAtod(text, &value) ||
       std::abs(value) > std::numeric_limits<float>::max()) {
     return std::nullopt;
   }

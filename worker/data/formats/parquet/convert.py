@@ -7,7 +7,6 @@ that says where those lie, and then the note's length in eight bytes. It needs o
 
 from __future__ import annotations
 
-import csv
 import io
 import json
 import math
@@ -20,12 +19,14 @@ from typing import Any, BinaryIO
 NO_PYARROW = 3  # Exit statuses, as in python_process.h.
 BAD_FILE = 4
 BATCH_ROWS = 256
+BATCH_CELLS = 2**16  # of a table without images
 MAX_CELL_CHARACTERS = 4096
 LABEL_COLUMNS = ("label", "labels", "tags")
 IMAGE_START = re.compile(rb"\xff\xd8\xff|\x89PNG|GIF8|RIFF....WEBP|II[*+]\0|MM\0[*+]|BM....\0\0\0\0|P[56]\s", re.DOTALL)
 
 try:
     import pyarrow as pa
+    import pyarrow.compute as pc
     import pyarrow.parquet as pq
 except ImportError as missing:
     print(missing, file=sys.stderr)
@@ -80,6 +81,14 @@ def is_missing(value: Any) -> bool:
     return value is None or (isinstance(value, float) and math.isnan(value))
 
 
+def numbers_as_text(array: Any, is_left_empty: Any) -> list[str]:
+    return list(pc.if_else(is_left_empty, "", array.cast(pa.string())).fill_null("").to_pylist())
+
+
+def quoted(cell: str) -> str:
+    return '"' + cell.replace('"', '""') + '"' if any(mark in cell for mark in ',"\n\r') else cell
+
+
 class Column:
     """Writes one column as cells. A list of numbers with a fixed length becomes one cell for each."""
 
@@ -93,13 +102,17 @@ class Column:
     def header(self) -> list[str]:
         return [f"{self.name}_{i}" for i in range(self.width)] or [one_line(self.name)]
 
-    def cell_columns(self, values: list[Any], kind: Any) -> Iterable[Sequence[Any]]:
-        """Returns the cells of these values by column. `kind` is their type in Arrow."""
-        if not (pa.types.is_integer(kind) or pa.types.is_floating(kind)):
-            return zip(*map(self.cells, values))
-        # The csv module writes a number as cells() does, and None as an empty cell. Only NaN differs from itself.
-        missing_label = -1 if self.names else None
-        return [[None if value != value or value == missing_label else value for value in values]]
+    def cell_columns(self, array: Any) -> Iterable[Sequence[str]]:
+        """Returns the cells of these values by column, as CSV."""
+        if pa.types.is_integer(array.type):
+            is_missing_label = pc.equal(array.cast(pa.string()), "-1") if self.names else False
+            return [numbers_as_text(array, is_missing_label)]
+        if array.type in (pa.float32(), pa.float64()):
+            array = array.cast(pa.float64())
+            # Arrow would write 1.0 as 1, and a label's text is the name of its class.
+            if not pc.any(pc.equal(pc.floor(array), array)).as_py():
+                return [numbers_as_text(array, pc.is_nan(array))]
+        return zip(*([quoted(str(cell)) for cell in self.cells(value)] for value in values_of(array)))
 
     def cells(self, value: Any) -> list[Any]:
         if self.width:
@@ -154,18 +167,18 @@ def convert(path: str, output: Output) -> dict[str, Any]:
     names = {name: class_names(features.get(name)) for name in others}
     image_offsets = [output.offset] if images else []
     text = io.StringIO()
-    table = csv.writer(text, lineterminator="\n")
     columns: list[Column] = []
     row = 0
-    for batch in file.iter_batches(BATCH_ROWS, columns=images[:1] + others, use_threads=False):
-        values = [values_of(batch.column(name)) for name in others]
+    batch_rows = BATCH_ROWS if images else max(BATCH_ROWS, BATCH_CELLS // max(1, file.metadata.num_columns))
+    for batch in file.iter_batches(batch_rows, columns=images[:1] + others, use_threads=False):
         if row == 0:
-            columns = [Column(name, names[name], first) for name, first in zip(others, values)]
+            columns = [Column(name, names[name], values_of(batch.column(name)[:BATCH_ROWS])) for name in others]
             # With an index as its first column, no row is empty.
-            table.writerow(["", *(name for column in columns for name in column.header())])
-        kinds = [batch.column(name).type for name in others]
-        cells = [each for column, *of in zip(columns, values, kinds) for each in column.cell_columns(*of)]
-        table.writerows(zip(range(row, row + batch.num_rows), *cells))
+            header = ["", *(quoted(name) for column in columns for name in column.header())]
+            print(",".join(header) or '""', file=text)
+        cells = [each for column in columns for each in column.cell_columns(batch.column(column.name))]
+        lines = map(",".join, zip(map(str, range(row, row + batch.num_rows)), *cells))
+        text.writelines(line + "\n" for line in lines)
         row += batch.num_rows
         if images:
             write_images(batch.column(images[0]).to_pylist(), output, image_offsets)
