@@ -3,8 +3,10 @@
 
 #include <algorithm>
 #include <cmath>
+#include <functional>
 #include <iterator>
 #include <limits>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -239,11 +241,21 @@ void TakeWrittenModel(const Job& job, JobResult* result) {
   result->assessment = report.assessment;
 }
 
+// A name's value is the mean over the members of the latest epoch that has it. Members that have not
+// reported since an evaluation would otherwise blend its result with that of the one before.
 LoggedValues NewestLogged(const Job& job) {
-  std::vector<const LoggedValues*> logged;
-  logged.reserve(job.members.size());
-  for (const JobMember& member : job.members) logged.push_back(&member.progress.logged);
-  return MeanOfLogged(logged);
+  std::map<double, std::vector<const LoggedValues*>, std::greater<>> by_epoch;
+  for (const JobMember& member : job.members) {
+    const double epoch = std::isfinite(member.progress.epoch) ? member.progress.epoch : 0;
+    by_epoch[std::ceil(epoch)].push_back(&member.progress.logged);
+  }
+  LoggedValues newest;
+  for (const auto& [epoch, logged] : by_epoch) {
+    for (const auto& [name, mean] : MeanOfLogged(logged)) {
+      if (!newest.contains(name)) AddLogged(name, mean, &newest);
+    }
+  }
+  return newest;
 }
 
 // A script's result is what it has logged. Each worker's script decides when it has trained enough.

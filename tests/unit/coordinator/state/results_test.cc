@@ -117,6 +117,18 @@ TEST(AggregateTest, AWorkerThatDidNothingDividesByNothing) {
   EXPECT_EQ(result.sent_bytes_per_step, 0);
 }
 
+TEST(SummariseTest, TwoEvaluationsAreNotBlended) {
+  Job job;
+  job.members.resize(3);
+  job.members[0].progress.epoch = 1;
+  job.members[0].progress.logged = {{"eval_loss", 4}, {"own", 7}};
+  job.members[1].progress.epoch = job.members[2].progress.epoch = 1.1;
+  job.members[1].progress.logged = {{"eval_loss", 3}, {"loss", 1}};
+  job.members[2].progress.logged = {{"eval_loss", 3}, {"loss", 2}};
+  EXPECT_THAT(Summarise(job, absl::UnixEpoch()).logged,
+              ElementsAre(Pair("eval_loss", 3), Pair("loss", 1.5), Pair("own", 7)));
+}
+
 TEST(SummariseTest, SlowestStepMeanLossSumOfRates) {
   Job job;
   job.spec.train.epochs = 5;
