@@ -44,7 +44,8 @@ def test_every_algorithm_learns(tmp_path, fields):
 @pytest.mark.parametrize(
     "exchange",
     [
-        *({"algorithm": name} for name in ("gossip-grad", "cocod", "d-psgd", "none")),
+        {"algorithm": "gossip-grad", "payload": "weights"},  # This device has no codec for fresh partners.
+        *({"algorithm": name} for name in ("cocod", "d-psgd", "none")),
         {"algorithm": "sgp", "overlap": "none"},  # with overlap, it depends on timing
         {"algorithm": "easgd", "asynchronous": "false"},
         {"payload": "gradients", "average_every": 8},
