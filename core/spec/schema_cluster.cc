@@ -206,7 +206,9 @@ std::vector<Field> ClusterFields() {
            "Used by device cuda only."),
 
       Int("spec.workers.min", GG_REF(workers.min), "workers", From(1, limits::kMaxWorkers),
-          "The job waits until this many workers are available."),
+          "The job waits until this many workers are available. After a minute, min_left are "
+          "enough "
+          "to resume from a checkpoint at the coordinator."),
       Int("spec.workers.max", GG_REF(workers.max), "workers", From(1, limits::kMaxWorkers),
           "The job takes idle workers up to this number, even while it runs. Before starting with "
           "fewer, it waits briefly for more. `ggctl local run` always starts this many."),

@@ -112,6 +112,22 @@ def test_the_guide(cloud):
         record(outputs)
 
 
+@pytest.mark.long
+def test_a_job_resumes_on_fewer_machines_than_it_has_lost(cloud):
+    cloud.open()
+    boxes = [cloud.add_worker("box1"), cloud.add_worker("box2")]
+    submit = cloud.laptop.start(from_guide("project --wait"))
+    until(lambda: checkpoints_in(boxes, "uploaded"), "the first upload")
+    for box in boxes:
+        box.power_off()
+    cloud.add_worker("box3")
+    assert resumed_from(cloud, "spirals") > 0
+    assert submit.wait(400) == 0
+    assert "finished on 1 worker" in cloud.laptop.log.read_text()
+    cloud.laptop.run(from_guide("pull spirals"))
+    assert accuracy(cloud.laptop) > 0.9
+
+
 def test_a_job_takes_the_workers_that_can_be_reached(cloud):
     cloud.open()
     drop = "nft 'table ip f {{ chain c {{ type filter hook input priority 0; tcp dport 7100 {} drop; }}; }}'"
@@ -289,7 +305,15 @@ def test_a_full_disk_fails_the_job_and_leaves_the_model_on_its_machine(cloud):
     cloud.server.run("mount -t tmpfs -o size=512k small cluster/store.db.files")
     box = cloud.add_worker("box1")
     files = "--set checkpoint.folder=runs --set model.output=model.safetensors --upload-checkpoints"
-    assert "disk has no room" in cloud.laptop.run(f"{ENGINE_JOB} --workers 1 {files} --wait", check=False)
+    refusal = cloud.laptop.run(f"{ENGINE_JOB} --workers 1 {files} --wait", check=False)
+    assert "the model will take 1.6 MiB, but the coordinator has room for 0." in refusal
+
+    # This job starts with room for its model, and the disk fills while it trains.
+    cloud.server.run("mount -o remount,size=64m cluster/store.db.files")
+    cloud.laptop.run(f"ggctl submit -f job.yaml --name tiny --set train.max_steps=1000 --workers 1 {files}")
+    until(lambda: any(worker["step"] > 0 for worker in cloud.status("tiny")["workers"]), "the first step")
+    cloud.server.run("cat /dev/zero > cluster/store.db.files/filler", check=False)
+    assert "No space left" in cloud.laptop.run("ggctl wait tiny", check=False)
     assert "it is Failed" in cloud.laptop.run("ggctl model pull tiny", check=False)
     assert (box.home / "model.safetensors").exists()
 

@@ -14,11 +14,20 @@ constexpr size_t kMaxPastRestarts = 10;
 // A program can save in every start and still never advance, if it repeats an epoch.
 constexpr int64_t kMaxEarlyFailures = 20;
 constexpr absl::Duration kEarlyTime = absl::Minutes(10);
+// Machines that return together should start together, which spares all but the first a join.
+constexpr absl::Duration kWaitForAll = absl::Minutes(1);
 
 RestartCause CauseOfRestart(const event::JobPutBack& restart) {
   if (restart.skips_save) return RestartCause::kSave;
   if (restart.lost) return RestartCause::kMachine;
   return restart.evicted ? RestartCause::kPlanned : RestartCause::kProgram;
+}
+
+// Other checkpoints may be on the disks of the very workers that are missing.
+size_t LeastToResume(const JobSpec& spec) {
+  const bool may_shrink =
+      !spec.script.ddp && spec.checkpoint.upload && spec.workers.lost == "continue";
+  return may_shrink ? std::min(LeastLeft(spec), LeastToStart(spec)) : LeastToStart(spec);
 }
 
 }  // namespace
@@ -58,6 +67,11 @@ bool MayRestart(const Job& job, RestartCause cause) {
          ExhaustedLimit(job, cause).empty();
 }
 
+size_t WorkersNeeded(const Job& job, absl::Time now) {
+  const bool has_waited = !job.is_first_start() && now >= job.waits_since + kWaitForAll;
+  return has_waited ? LeastToResume(job.spec) : LeastToStart(job.spec);
+}
+
 Decision Restart(const ClusterState& state, const Job& job, const RestartRequest& request,
                  absl::Time now) {
   const bool is_planned = request.cause == RestartCause::kPlanned;
@@ -70,8 +84,11 @@ Decision Restart(const ClusterState& state, const Job& job, const RestartRequest
                               ? "the job restarts from the start"
                               : "the job restarts from its newest checkpoint";
   std::string reason = absl::StrCat(request.reason, "; ", how);
-  if (!is_planned || request.culprit >= 0)
+  if (!is_planned || request.culprit >= 0) {
     absl::StrAppend(&reason, " when it has ", CountWorkers(LeastToStart(job.spec)));
+    if (const size_t least = LeastToResume(job.spec); least < LeastToStart(job.spec))
+      absl::StrAppend(&reason, ", or ", least, " after ", absl::FormatDuration(kWaitForAll));
+  }
   if (is_failure) {
     absl::StrAppend(&reason, " (", job.futile_restarts + 1, " of ", job.spec.checkpoint.restarts,
                     " restarts without a new checkpoint)");

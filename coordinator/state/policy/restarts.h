@@ -6,6 +6,7 @@
 #ifndef GOSSIPGRAD_COORDINATOR_STATE_POLICY_RESTARTS_H_
 #define GOSSIPGRAD_COORDINATOR_STATE_POLICY_RESTARTS_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
 
@@ -23,6 +24,10 @@ RestartCause CauseOf(const WorkerLoss& loss);
 std::string ExhaustedLimit(const Job& job, RestartCause cause);
 // Returns whether the job has something to restart from, and no limit forbids it.
 bool MayRestart(const Job& job, RestartCause cause = RestartCause::kProgram);
+
+// Returns how many workers a pending job needs at `now`. That is workers.min, except that a job
+// whose checkpoint is at the coordinator waits only a minute for those, and then needs min_left.
+size_t WorkersNeeded(const Job& job, absl::Time now);
 
 struct RestartRequest {
   RestartCause cause = RestartCause::kProgram;

@@ -16,6 +16,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "coordinator/state/lifecycle/job_life.h"
+#include "coordinator/state/policy/restarts.h"
 #include "coordinator/state/recovery/holders.h"
 #include "coordinator/state/scheduling/rdma_fit.h"
 #include "coordinator/state/scheduling/reachability.h"
@@ -94,7 +95,8 @@ bool CanUse(const Job& job, const std::string& transport) {
 
 // Those of `idle` that the job can use. One that demands RDMA leaves out who has none, unless too few have it and nobody new comes:
 // then it takes all, and ends with the reason (Start).
-Group Usable(const ClusterState& state, const Job& job, Group idle, bool settled) {
+Group Usable(const ClusterState& state, const Job& job, Group idle, bool settled, absl::Time now) {
+  const size_t needed = WorkersNeeded(job, now);
   std::erase_if(idle, [&](const Worker* w) { return !MayRun(w->info, job.spec); });
   // Other jobs leave to script jobs what they can.
   std::stable_partition(idle.begin(), idle.end(),
@@ -102,19 +104,19 @@ Group Usable(const ClusterState& state, const Job& job, Group idle, bool settled
   OrderByLauncherRank(&idle);
   Group usable = idle;
   std::erase_if(usable, [&](const Worker* w) { return job.unfit.contains(w->info.worker_id); });
-  if (usable.size() < std::min<size_t>(idle.size(), LeastToStart(job.spec))) {
+  if (usable.size() < std::min<size_t>(idle.size(), needed)) {
     // It rather waits for busy workers than fail again.
     const size_t busy = std::ranges::count_if(state.workers, [&](const auto& w) {
       return !w.second.job_id.empty() && MayRun(w.second.info, job.spec) &&
              !job.unfit.contains(w.first) && !state.drained.contains(w.first);
     });
-    if (usable.size() + busy < LeastToStart(job.spec)) usable = idle;
+    if (usable.size() + busy < needed) usable = idle;
   }
   if (!DemandsRdma(job.spec)) return usable;
   const size_t able = std::count_if(state.workers.begin(), state.workers.end(), [&](const auto& w) {
     return HasRdma(w.second.info) && MayRun(w.second.info, job.spec);
   });
-  if (settled && able < LeastToStart(job.spec)) return usable;
+  if (settled && able < needed) return usable;
   std::erase_if(usable, [](const Worker* worker) { return !HasRdma(worker->info); });
   return usable;
 }
@@ -131,9 +133,10 @@ struct Claims {
   std::map<Key, std::map<std::string, size_t>> registered;
   std::set<std::string> with_bound_workers;  // names of jobs
   bool settled = false;  // until then more workers may come for a job than are there now
+  absl::Time now;
 
-  Claims(const ClusterState& state, absl::Time now)
-      : settled(now - state.last_registration >= state.options.settle) {
+  Claims(const ClusterState& state, absl::Time time)
+      : settled(time - state.last_registration >= state.options.settle), now(time) {
     if (!HasWaitingJob(state)) return;
     for (const auto& [id, worker] : state.workers) {
       if (!worker.info.bound_job.empty()) with_bound_workers.insert(worker.info.bound_job);
@@ -152,7 +155,7 @@ struct Claims {
   }
   bool Holds(const Job& job, const std::string& transport) const {
     return CanUse(job, transport) &&
-           (!settled || RegisteredFor(job).at(transport) >= LeastToStart(job.spec));
+           (!settled || RegisteredFor(job).at(transport) >= WorkersNeeded(job, now));
   }
   // Takes out of `idle`, whose transport the waiting job holds, what it could use.
   static void Take(const Job& job, Group* idle) {
@@ -297,12 +300,12 @@ StartAttempt TryStart(const ClusterState& state, const Census& census, const Job
   Screening screening = ScreenWorkers(state, job, idle, now);
   if (screening.waits || !screening.decision.events.empty())
     return {std::move(screening.decision), "checking that the workers reach each other"};
-  if (screening.reachable.size() < LeastToStart(job.spec)) {
+  if (screening.reachable.size() < WorkersNeeded(job, now)) {
     Ending ending;
     ending.failure = absl::StatusCode::kUnavailable;
     ending.note = kWorkerUnreachable;
     ending.reason =
-        absl::StrCat("the job needs ", CountWorkers(LeastToStart(job.spec)), " and can use ",
+        absl::StrCat("the job needs ", CountWorkers(WorkersNeeded(job, now)), " and can use ",
                      screening.reachable.size(), ": ", screening.obstacle);
     // A job that has trained is worth any wait.
     const bool may_get_more = census.busy_in_pool > 0 && !job.spec.workers.dedicated;
@@ -316,14 +319,15 @@ StartAttempt TryStart(const ClusterState& state, const Census& census, const Job
 }
 
 // "" when there are as many workers as the job needs, or none for anybody.
-std::string TooFew(const std::map<std::string, size_t>& registered, const Job& job) {
+std::string TooFew(const std::map<std::string, size_t>& registered, const Job& job,
+                   absl::Time now) {
   size_t most = 0;
   for (const auto& [transport, count] : registered) {
     if (CanUse(job, transport)) most = std::max(most, count);
   }
-  if (job.spec.workers.dedicated || most == 0 || most >= LeastToStart(job.spec)) return "";
+  if (job.spec.workers.dedicated || most == 0 || most >= WorkersNeeded(job, now)) return "";
   return absl::StrCat("; only ", most, " registered: later jobs go first until ",
-                      LeastToStart(job.spec), " are");
+                      WorkersNeeded(job, now), " are");
 }
 
 // "" unless workers that refuse scripts may be why the job waits.
@@ -340,11 +344,12 @@ std::string NeedsScriptWorkers(const ClusterState& state, const Census& census, 
 }
 
 std::string Explain(const ClusterState& state, const Census& census, const Job& job,
-                    const std::string& transport, size_t idle) {
+                    const std::string& transport, size_t idle, absl::Time now) {
   const WorkersSpec& want = job.spec.workers;
+  const size_t needed = WorkersNeeded(job, now);
   const std::string over = absl::StrCat(
       "transport ", transport.empty() || DemandsRdma(job.spec) ? want.transport : transport);
-  if (idle >= LeastToStart(job.spec)) {
+  if (idle >= needed) {
     return absl::StrCat(idle, " of at most ", want.max, " workers are idle (", over,
                         "): starts once no new worker has arrived for ",
                         absl::FormatDuration(state.options.settle));
@@ -352,11 +357,11 @@ std::string Explain(const ClusterState& state, const Census& census, const Job& 
   const char* const launcher =
       census.lacks_launcher_rank ? "; others wait for a lower rank of their launcher" : "";
   if (want.dedicated) {
-    return absl::StrCat("waiting for workers: ", idle, " idle, ", want.min,
+    return absl::StrCat("waiting for workers: ", idle, " idle, ", needed,
                         " needed; it takes only its own (gg-worker --job ", job.spec.name, ")",
                         launcher);
   }
-  return absl::StrCat("waiting for workers: ", idle, " idle, ", want.min, " needed (", over, "), ",
+  return absl::StrCat("waiting for workers: ", idle, " idle, ", needed, " needed (", over, "), ",
                       census.busy_in_pool, " busy with other jobs",
                       census.bound > 0 ? absl::StrCat(", ", census.bound, " bound to one job") : "",
                       launcher);
@@ -387,9 +392,9 @@ std::vector<Shortage> Shortages(const ClusterState& state, absl::Time now) {
       if (job.state != JobState::kPending || !job.saved_by.empty() || job.spec.workers.dedicated ||
           !claims.Holds(job, transport))
         continue;
-      const size_t usable = Usable(state, job, idle[transport], claims.settled).size();
-      if (usable < LeastToStart(job.spec))
-        shortages.push_back({&job, transport, LeastToStart(job.spec) - usable});
+      const size_t usable = Usable(state, job, idle[transport], claims.settled, now).size();
+      if (usable < WorkersNeeded(job, now))
+        shortages.push_back({&job, transport, WorkersNeeded(job, now) - usable});
       break;
     }
   }
@@ -424,7 +429,7 @@ Decision Place(const ClusterState& state, absl::Time now) {
     const Job* behind = nullptr;
     for (const auto& candidate : idle) {
       if (!CanUse(job, candidate.first)) continue;
-      Group usable = Usable(state, job, candidate.second, claims.settled);
+      Group usable = Usable(state, job, candidate.second, claims.settled, now);
       const bool is_selective =
           job.spec.runs_script() || job.spec.workers.dedicated || census.bound > 0;
       if (usable.empty() && is_selective) continue;
@@ -443,7 +448,7 @@ Decision Place(const ClusterState& state, absl::Time now) {
     }
     const size_t count = best.has_value() ? best->second.size() : 0;
     const bool full = count >= static_cast<size_t>(std::max<int64_t>(job.spec.workers.max, 1));
-    const bool enough = count >= LeastToStart(job.spec);
+    const bool enough = count >= WorkersNeeded(job, now);
     if (full || (enough && claims.settled)) {
       StartAttempt attempt = TryStart(state, census, job, best->second, now);
       if (!attempt.decision.events.empty()) return std::move(attempt.decision);
@@ -455,8 +460,8 @@ Decision Place(const ClusterState& state, absl::Time now) {
     std::string reason =
         !best.has_value() && behind != nullptr
             ? absl::StrCat("queued behind job ", behind->spec.name, " (", behind->id, ")")
-            : Explain(state, census, job, best.has_value() ? best->first : "", count);
-    if (claims.settled) absl::StrAppend(&reason, TooFew(claims.RegisteredFor(job), job));
+            : Explain(state, census, job, best.has_value() ? best->first : "", count, now);
+    if (claims.settled) absl::StrAppend(&reason, TooFew(claims.RegisteredFor(job), job, now));
     if (!enough) absl::StrAppend(&reason, NeedsScriptWorkers(state, census, job));
     if (reason != job.reason) explained.events.push_back(event::PendingExplained{job.id, reason});
     waiting.push_back(&job);

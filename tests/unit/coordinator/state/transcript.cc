@@ -264,6 +264,7 @@ std::string Transcript::Run(const std::string& line) {
     if (const auto restarts = static_cast<int64_t>(words.Count("restarts", 0)); restarts > 0) {
       in.spec.checkpoint.restarts = restarts;
       in.spec.checkpoint.folder = "/shared";
+      in.spec.checkpoint.upload = words.Count("upload", 0) > 0;
     }
     in.spec.workers.stragglers = words.Text("stragglers", in.spec.workers.stragglers);
     in.spec.model.output = words.Text("output", "");

@@ -4,7 +4,7 @@
 // empty line.
 //   submit NAME [min=N] [max=N] [request=ID] [transport=T] [epochs=N] [timeout=SECONDS]
 //          [method=M] [schedule=S] [topology=LABEL] [lost=fail] [min_left=N] [stragglers=evict]
-//          [restarts=N, with checkpoints] [output=FILE]
+//          [restarts=N, with checkpoints] [upload=1] [output=FILE]
 //   cancel NAME [REASON...]            scale NAME [min=N] [max=N]
 //   drain ID [REASON...]  undrain ID
 //   register ID [inc=N] [host=H] [pid=N] [transport=T] [rack=R] [rdma=ethernet_10.0.0.1] [job=ID view=N]
