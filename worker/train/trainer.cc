@@ -52,7 +52,7 @@ double SumOf(const std::vector<int64_t>& samples) {
 }
 
 absl::Status ViewChanged() {
-  return absl::AbortedError("the job continues in a new view with different members");
+  return absl::AbortedError("the job continues in a new view, with other members or shares");
 }
 
 }  // namespace

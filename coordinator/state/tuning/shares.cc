@@ -163,19 +163,22 @@ std::optional<ShareChange> BetterShares(const Job& job, const StepTimes& times) 
   return change;
 }
 
+// Members may be further apart than the time for an order lasts, so only the first one counts. The
+// others catch up with it before the view ends.
 bool AreSharesHeld(const Job& job) {
-  return std::ranges::any_of(job.members, [](const JobMember& member) {
-    const double steps = static_cast<double>(member.progress.sharing.held_until) -
-                         static_cast<double>(member.progress.step);
-    const double step_seconds = RecentSteps(member.pace, 0).whole_step();
-    const auto is_long = [&](double count) {
-      return count > kHeldSteps && count * step_seconds > kHeldSeconds;
-    };
-    const bool has_long_loops = member.progress.sharing.held_until > 0 &&
-                                member.prepared.has_value() &&
-                                is_long(static_cast<double>(member.prepared->steps_per_epoch));
-    return is_long(steps) || (has_long_loops && steps * step_seconds < kOrderSeconds);
+  const auto first = std::ranges::max_element(job.members, {}, [](const JobMember& member) {
+    return std::pair(member.progress.sharing.held_until > 0, member.progress.step);
   });
+  if (first == job.members.end() || first->progress.sharing.held_until == 0) return false;
+  const double steps = static_cast<double>(first->progress.sharing.held_until) -
+                       static_cast<double>(first->progress.step);
+  const double step_seconds = RecentSteps(first->pace, 0).whole_step();
+  const auto is_long = [&](double count) {
+    return count > kHeldSteps && count * step_seconds > kHeldSeconds;
+  };
+  const bool has_long_loops =
+      first->prepared.has_value() && is_long(static_cast<double>(first->prepared->steps_per_epoch));
+  return is_long(steps) || (has_long_loops && steps * step_seconds < kOrderSeconds);
 }
 
 double SecondsLeft(const Job& job) {

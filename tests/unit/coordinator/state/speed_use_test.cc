@@ -9,6 +9,7 @@
 #include "coordinator/state/job.h"
 #include "coordinator/state/lifecycle/ending.h"
 #include "coordinator/state/lifecycle/results.h"
+#include "coordinator/state/tuning/shares.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 
@@ -94,6 +95,21 @@ TEST_F(SpeedUseTest, TheCauseIsWhatKeepsTheSharesFromFitting) {
   job_.spec.exchange.adaptive_deadline = false;
   EXPECT_EQ(Cause(), "shares-off");
   EXPECT_THAT(Recent().limits[0].message, ::testing::HasSubstr("adaptive_deadline is false"));
+}
+
+TEST_F(SpeedUseTest, SharesAreOrderedWhenTheFirstMemberNearsTheEndOfItsLoop) {
+  sharing_.held_until = 20;
+  TrainUnequally();
+  for (JobMember& member : job_.members) member.prepared.emplace().steps_per_epoch = 20;
+  const auto is_held_at = [&](uint64_t fast, uint64_t slow) {
+    job_.members[0].progress.step = fast;
+    job_.members[1].progress.step = slow;
+    return AreSharesHeld(job_);
+  };
+  EXPECT_TRUE(is_held_at(17, 15));
+  EXPECT_FALSE(is_held_at(18, 16));
+  EXPECT_FALSE(is_held_at(19, 17));
+  EXPECT_TRUE(is_held_at(20, 18));
 }
 
 TEST_F(SpeedUseTest, TheLinkIsBlamedOnlyIfItExplainsTheWaiting) {
