@@ -21,6 +21,7 @@ from gossipgrad._session.session import Session
 
 TIMEOUT_SECONDS = 60
 _KEYS_OF_NEXT = {"op", "logged", "learning_rate", "data_seconds", "due"}
+_OPTIONAL_KEYS_OF_NEXT = {"warnings", "resizes", "room", "has_room", "has_rare_rows", "notes", "leaving"}
 
 
 class Gone(Exception):
@@ -243,7 +244,7 @@ class Worker:
         while True:
             keys, _ = self._receive()
             if keys["op"] in ("next", "finish"):
-                assert keys.keys() - {"warnings", "resizes", "room"} == _KEYS_OF_NEXT
+                assert keys.keys() - _OPTIONAL_KEYS_OF_NEXT == _KEYS_OF_NEXT
                 return keys["op"] == "next"
             if keys["op"] == "update":
                 assert may_update

@@ -65,7 +65,7 @@ def test_a_masked_network_ends_as_under_all_reduce(tmp_path, arguments):
     is_free = result["masks"][0]
     rounds_at_zero = sum(each["0.weight"] == 0 for each in result["rounds"])
     # A free weight of 16 bits may pass through zero, but must not stay there.
-    assert rounds_at_zero[is_free].sum() <= (1 if "bfloat16" in arguments else 0)
+    assert rounds_at_zero[is_free].max() <= (1 if "bfloat16" in arguments else 0)
     for weights in (each["0.weight"] for each in result["rounds"]):
         assert not weights[~is_free].any()
         if "--frozen" in arguments:

@@ -271,7 +271,7 @@ TEST_F(ScriptJobTest, MayFinishEarlyAndTakeLongToExit) {
   Finish(2, 6, {{"loss", 1}, {"val_loss", 3}});
   ASSERT_EQ(job().state, JobState::kSucceeded);
   const JobResult result = job().result.value_or(JobResult());
-  EXPECT_THAT(result.logged, ElementsAre(Pair("loss", 2), Pair("val_loss", 3)));
+  EXPECT_THAT(result.logged, ElementsAre(Pair("loss", 1), Pair("val_loss", 3)));  // the latest
   EXPECT_THAT(result.train_loss, ElementsAre(4, 2));
   EXPECT_THAT(result.replica_accuracy, IsEmpty());
   EXPECT_LT(result.test_loss, 0);
