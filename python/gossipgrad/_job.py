@@ -343,10 +343,10 @@ class Job:
             self._session.send_logged()
 
     def averaged(self) -> AbstractContextManager[None]:
-        """Inside the block the model is the mean of all workers' models. All must enter it at the same step.
+        """Replaces the model by the mean of all workers' models. All must enter the block at the same step.
 
         Returns:
-            A context manager, which undoes all changes to the model on exit.
+            A context manager, which undoes the script's changes to the model on exit. Training continues from the mean.
 
         Raises:
             UsageError: The script trains or finishes inside the block, or another worker has not entered it.

@@ -80,10 +80,11 @@ def test_an_optimizers_other_iterate_moves_with_the_mixing_and_its_moments_do_no
     state = optimizer.state[model.weight] = {"slow": first + 0.01, "moment": first / 10}
     with Worker(on={2: lambda w: w.weights.add_(1), "average": lambda w: w.weights.add_(5)}, group=Group(1)) as worker:
         job = worker.join(model, optimizer)
-        for _ in job.steps(4):
-            with job.averaged():
-                pass
-    torch.testing.assert_close(state, {"slow": first + 1.01, "moment": first / 10})
+        for step in job.steps(4):
+            if step == 1:
+                with job.averaged():
+                    pass
+    torch.testing.assert_close(state, {"slow": first + 6.01, "moment": first / 10})
 
 
 def test_a_check_changes_nothing():

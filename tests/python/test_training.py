@@ -358,7 +358,7 @@ def test_a_parameter_that_moves_in_the_last_step_of_a_long_run_is_noticed():
                 model[0].weight.data = model[0].weight.detach().clone()
 
 
-def test_averaged_lends_the_mean():
+def test_averaged_keeps_the_mean_and_undoes_the_scripts_changes():
     def script(worker):
         model = nn.Linear(1, 1, bias=False)
         job = worker.join(model, sgd(model))
@@ -366,10 +366,11 @@ def test_averaged_lends_the_mean():
             nn.init.constant_(model.weight, worker.rank)
             with job.averaged():
                 inside = model.weight.item()
+                nn.init.constant_(model.weight, 7)
             after = model.weight.item()
         return inside, after
 
-    assert together(script, "none") == [(0.5, 0), (0.5, 1)]
+    assert together(script, "none") == [(0.5, 0.5), (0.5, 0.5)]
 
 
 def test_averaged_warns_when_alone_and_refuses_training():

@@ -2,7 +2,7 @@
 """Sends the requests of job.gather(), job.agree() and job.averaged(), which outlast a change of members or tuning.
 
 The worker answers `again` when such a change interrupts a call, and completes the call in the next view. Until then it
-may mix the weights or save them, so the model must hold this worker's own weights, and not a mean.
+may mix the weights or save them, so the model must hold the weights that training continues with.
 """
 
 from __future__ import annotations
@@ -32,13 +32,18 @@ class CollectiveCalls:
 
     @contextlib.contextmanager
     def keeping_own_weights(self) -> Iterator[None]:
-        """Undoes on exit whatever average() and the script have done to the model."""
+        """Undoes on exit whatever has been done to the model, since keep_weights() if that was called."""
         self._restore_other = self._replica().backup()
         try:
             yield
         finally:
             restore, self._restore_other = self._restore_other, None
             restore()
+
+    def keep_weights(self) -> None:
+        """Makes the present weights this worker's own. Call it inside keeping_own_weights()."""
+        self._restore_other = lambda: None  # Frees the old copy first.
+        self._restore_other = self._replica().backup()
 
     def average(self) -> Message:
         """Puts the workers' mean into the model, unless it returns `alone`. Call it inside keeping_own_weights()."""

@@ -483,6 +483,8 @@ class Session:
             if answer["op"] == "alone":
                 self.worker.warn(f"job.averaged() has this worker's own weights, not the mean: {answer['reason']}")
             self._average_iterates(repeats=True)
+            calls.keep_weights()  # What the script saves behind the block must be what it has evaluated.
+            self.state.checks.has_united |= self.phase is Phase.IN_STEP
             yield
 
     def _end_step(self, op: Literal["next", "finish"], *answers: AnswerOp) -> Frame:

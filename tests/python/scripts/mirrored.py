@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """mirrored.py OUT DEVICE: float32 weights that the package takes to be on DEVICE. Counts what it copies of them."""
 
+import copy
 import sys
 
 import torch
@@ -34,7 +35,9 @@ for _ in job.rounds():
         optimizer.step()
         if job.step == 50:
             model[3].requires_grad_(False)
+            own = copy.deepcopy(model.state_dict())
             with job.averaged():
                 mean = model[0].weight.detach().clone()
+            model.load_state_dict(own)  # The mean is equal only up to rounding.
 job.finish()
 torch.save(({**model.state_dict(), "mean": mean}, torch.tensor(copied).float()), f"{out}/{device}-{job.rank}.pt")
