@@ -484,7 +484,8 @@ class Session:
                 self.worker.warn(f"job.averaged() has this worker's own weights, not the mean: {answer['reason']}")
             self._average_iterates(repeats=True)
             calls.keep_weights()  # What the script saves behind the block must be what it has evaluated.
-            self.state.checks.has_united |= self.phase is Phase.IN_STEP
+            if self.phase is Phase.IN_STEP and not self.worker.is_absent:
+                self.state.checks.has_united = True
             yield
 
     def _end_step(self, op: Literal["next", "finish"], *answers: AnswerOp) -> Frame:
