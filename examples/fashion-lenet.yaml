@@ -31,7 +31,7 @@ spec:
     policy: cosine            # down to 0 at the last step
 
   exchange:
-    # The default algorithm, gossip-grad, has one partner per step, and two beyond eight workers.
+    # The default algorithm, gossip-grad, has one partner per step, and two from eight workers on.
     schedule: dissemination   # for any number of workers; an update reaches all workers in ceil(log2 p) steps
     rotate: true              # change partners every round
     tune: auto                # on slow links, choose the algorithm and settings that hide the exchange
