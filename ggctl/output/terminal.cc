@@ -13,7 +13,7 @@
 namespace gg {
 namespace {
 
-constexpr int kDefaultWidth = 80, kDefaultHeight = 24;
+constexpr int kDefaultHeight = 24;
 
 absl::string_view Environment(const char* name) {
   const char* value = getenv(name);
@@ -58,8 +58,8 @@ Terminal Terminal::Detect(int fd, ColorMode mode) {
   return terminal;
 }
 
-int Terminal::Width() const {
-  return SizeOf(fd, "COLUMNS", &winsize::ws_col, kDefaultWidth);
+int Terminal::Width(int otherwise) const {
+  return SizeOf(fd, "COLUMNS", &winsize::ws_col, otherwise);
 }
 
 int Terminal::Height() const {

@@ -18,8 +18,8 @@ struct Terminal {
   int fd = -1;
 
   static Terminal Detect(int fd, ColorMode mode);
-  // Columns now: COLUMNS, else what the terminal says, else 80.
-  int Width() const;
+  // Columns now: COLUMNS, else what the terminal says, else `otherwise`.
+  int Width(int otherwise = 80) const;
   // The same of LINES, else 24.
   int Height() const;
 };

@@ -51,6 +51,10 @@ class Top(ClusterTest):
         terminal.press("q")
         self.check_left_as_it_was(terminal, 0)
 
+    def test_a_pipe_gets_every_column(self):
+        self.wait_for(self.top("long"), r"(?m)^speed +uses")
+        self.assertRegex(self.daemons.ggctl("top", "long").stdout, r"(?m)^RANK .* USED .* HOST")
+
     def test_a_resized_window_is_filled_again(self):
         terminal = self.top("long")
         self.wait_for(terminal, r"(?m)^partners ")

@@ -178,7 +178,7 @@ void JobApplier::operator()(const event::JobAssigned& e) const {
   SetSharedView(e.shared, job);
   AddNote(state->options,
           {e.time, false, "Assigned",
-           absl::StrCat("view ", e.view, " of ", CountWorkers(e.members.size())), ""},
+           absl::StrCat(CountWorkers(e.members.size()), " in view ", e.view), ""},
           job);
 }
 

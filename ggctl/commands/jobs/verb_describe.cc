@@ -75,14 +75,13 @@ std::string Describe(v1::Job job, bool wide, bool all) {
   if (const auto facts = DdpFacts(job, absl::Now()); !has_facts && !facts.empty())
     absl::StrAppend(&out, "Program:   ", absl::StrJoin(facts, "; ", absl::PairFormatter(" ")),
                     "\n");
+  if (job.has_result()) absl::StrAppend(&out, "Result:\n", Indented(Summary(job)));
+  if (wide && job.result().phase_seconds_size() > 0)
+    absl::StrAppend(&out, "Time by phase:\n", Indented(Table(PhaseTable(job.result()))));
   const JobSpec spec = FromProto(job.spec());
   absl::StrAppend(
       &out, "Spec:", job.has_tuning() ? "      as submitted; Tuning, above, overrides it\n" : "\n",
       Indented(JsonToYaml(WithoutIdleDdpFields(spec, SpecToJson(spec)))));
-
-  if (job.has_result()) absl::StrAppend(&out, "Result:\n", Indented(Summary(job)));
-  if (wide && job.result().phase_seconds_size() > 0)
-    absl::StrAppend(&out, "Time by phase:\n", Indented(Table(PhaseTable(job.result()))));
   if (job.conditions_size() > 0) {
     std::vector<std::vector<std::string>> rows = {{"TYPE", "STATUS", "REASON", "SINCE", "MESSAGE"}};
     for (const v1::Condition& c : job.conditions()) {

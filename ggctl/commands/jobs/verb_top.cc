@@ -19,6 +19,8 @@
 namespace gg {
 namespace {
 
+constexpr int kPipeColumns = 160;  // Enough for every column of the tables.
+
 struct TopOptions {
   std::string job;
   bool once = false;
@@ -45,7 +47,7 @@ class EitherFd {
 
 TopStyle StyleFor(const Terminal& terminal) {
   TopStyle style;
-  style.width = terminal.Width();
+  style.width = terminal.is_terminal ? terminal.Width() : terminal.Width(kPipeColumns);
   style.utf8 = terminal.utf8;
   return style;
 }
