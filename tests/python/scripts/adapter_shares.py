@@ -27,7 +27,7 @@ OUT, FRAMEWORK, IS_JOB = Path(sys.argv[1]), sys.argv[2], sys.argv[3] == "job"
 if IS_JOB:
     importlib.import_module(f"gossipgrad.{'transformers' if FRAMEWORK == 'trl' else FRAMEWORK}")
 STEP_SAMPLES = 8  # Of one process under DDP.
-sample_seconds = 0.008  # On the first worker.
+sample_seconds = 0.02  # On the first worker. It outweighs the waits for a busy core.
 torch.manual_seed(0)
 X = torch.randn(16 * 14 + 8, 5, 4)  # An epoch ends with half a step.
 LABELS = (X @ torch.randn(4, 3)).argmax(-1).masked_fill(torch.arange(5) > torch.randint(5, (len(X), 1)), -100)
