@@ -98,8 +98,10 @@ std::optional<v1::CoordinatorMessage> FakeWorker::Next(absl::Duration timeout) {
 }
 
 std::optional<v1::CoordinatorMessage> FakeWorker::NextOf(v1::CoordinatorMessage::BodyCase kind) {
+  // The deadline is for the whole wait, since the answers to heartbeats never cease.
+  const absl::Time deadline = RealClock().Now() + absl::Seconds(60);
   while (true) {
-    std::optional<v1::CoordinatorMessage> message = Next();
+    std::optional<v1::CoordinatorMessage> message = Next(deadline - RealClock().Now());
     if (!message.has_value() || message->body_case() == kind) return message;
   }
 }

@@ -37,7 +37,7 @@ class FakeWorker {
   // The next message of the coordinator; nothing when the stream has ended or `timeout` has passed.
   std::optional<gossipgrad::v1::CoordinatorMessage> Next(
       absl::Duration timeout = absl::Seconds(20));
-  // Reads on until a message of that kind.
+  // Reads on until a message of that kind, for a minute at most.
   std::optional<gossipgrad::v1::CoordinatorMessage> NextOf(
       gossipgrad::v1::CoordinatorMessage::BodyCase kind);
   // Waits for the end of the stream.

@@ -225,6 +225,11 @@ TEST_F(ControlTest, AJobPausesAtACheckpointAndGoesOnFromIt) {
   EXPECT_EQ(job_.conditions().rbegin()->type(), "Paused");
   EXPECT_EQ(job_.conditions().rbegin()->status(), "True");
   ASSERT_TRUE(Call(&v1::JobService::Stub::ResumeJob, "lenet").ok());
+  ASSERT_TRUE(a.NextOf(Orders::kFindCheckpoint).has_value());
+  v1::WorkerMessage found;
+  found.mutable_checkpoint_found()->set_job_id(begin.job_id());
+  found.mutable_checkpoint_found()->set_name(written.name());
+  a.Send(found);
   EXPECT_TRUE(a.NextOf(Orders::kAssign).has_value());
 }
 
