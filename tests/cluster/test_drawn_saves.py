@@ -204,7 +204,7 @@ class DrawnSaves(ClusterTest):
             self.fail("\n".join(reports))
 
 
-@CTest(label="sweep", timeout=5400)
+@CTest(label="sweep", timeout=5400, alone=True)
 class ManyDrawnSaves(DrawnSaves):
     def seeds(self):
         begin = 500 * int(os.environ.get("GG_SEED", "1"))

@@ -87,7 +87,7 @@ class OldestRelease(ReleasedTest):
         self.assertEqual((team.pull("done") / "model.pt").read_text(), "weights\n")
 
 
-@CTest(label="data")
+@CTest(label="data", timeout=900)
 class AllReleases(ReleasedTest):
     def test_members_jobs_and_files_stay(self):
         self.for_each_release(self.take_over, without=["0.3.0"])
