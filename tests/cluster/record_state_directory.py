@@ -123,6 +123,15 @@ def add_what_0_6_0_added(team):
     assert team.events("history", "SaveSkipped")
 
 
+def add_what_0_7_0_added(team):
+    """Adds a script with default settings that is paused within an epoch, and has saved a file."""
+    shutil.copy(ROOT / "tests/python/scripts/released_files.py", team.project)
+    team.submit("files", ["python", "released_files.py"], user="ada")
+    team.await_log("files", "saved epoch 0")
+    pause(team, "files")
+    assert 1 < team.status("files")["checkpoints"][-1]["epoch"] < 2
+
+
 def save_snapshot(team, file):
     team.ggctl("admin", "snapshot", "--out", file.name)
     file.with_name(f"{file.name}.gz{TEST_ONLY}").write_bytes(gzip.compress((team.directory / file.name).read_bytes()))
@@ -177,6 +186,8 @@ def record(version):
             add_what_0_4_0_added(team)
         if version not in ("0.3.0", "0.4.0", "0.5.0"):
             add_what_0_6_0_added(team)
+        if version not in ("0.3.0", "0.4.0", "0.5.0", "0.6.0"):
+            add_what_0_7_0_added(team)
         add_jobs(team)
         jobs = [job["metadata"]["name"] for job in json.loads(team.ggctl("get", "jobs", "-o", "json"))["items"]]
         save_snapshot(team, release / "snapshot")

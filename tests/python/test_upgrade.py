@@ -59,6 +59,26 @@ def test_a_paused_script_resumes_from_its_upload_on_a_new_machine(tmp_path, rele
         assert json.loads(result.read_text()) == {"epochs": [1, 2], "values": never_stopped}
 
 
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "release", gg_released.releases(without=("0.3.0", "0.4.0", "0.5.0", "0.6.0")), ids=lambda path: path.name
+)
+def test_a_paused_script_keeps_its_files_and_what_it_has_agreed_on(tmp_path, release):
+    script = ROOT / "tests/python/scripts/released_files.py"
+    subprocess.run([sys.executable, script], cwd=tmp_path, check=True, timeout=300)
+    alone = json.loads((tmp_path / "result.json").read_text())["values"]
+    with gg_released.ReleasedTeam(release, tmp_path / "team") as team:
+        team.open()
+        team.add_worker("box2")
+        team.ggctl("resume", "files", user="ada")
+        team.ggctl("wait", "files")
+        assert [event for event in team.status("files")["events"] if event["type"] != "Normal"] == []
+        pulled = team.pull("files")
+        assert [file.read_text() for file in sorted(pulled.rglob("epoch-*.txt"))] == ["box1", "box2", "box2"]
+        (result,) = pulled.rglob("result.json")
+        assert json.loads(result.read_text()) == {"first_machine": "box1", "values": pytest.approx(alone, abs=1e-5)}
+
+
 @pytest.mark.parametrize("saved", directories_with("*/ggrun/rank-0.pt"))
 def test_a_ddp_program_continues_with_the_mean_of_its_optimizer_states(tmp_path, saved):
     first, second = (torch.load(saved / f"rank-{rank}.pt") for rank in range(2))
