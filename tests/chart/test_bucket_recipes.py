@@ -141,7 +141,7 @@ class Cluster:
                 self.plane.wait_for(has_tried_all_rights, name)
 
 
-@pytest.mark.skipif(not (TOOLS / "bin/kube-apiserver").exists(), reason="no control plane of Kubernetes here")
+@pytest.mark.control_plane
 def test_each_recipe_gives_the_coordinator_a_key_and_opens_the_network(tmp_path):
     with ControlPlane(tmp_path) as plane:
         cluster = Cluster(plane, tmp_path)

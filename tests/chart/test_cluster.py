@@ -11,7 +11,7 @@ from chart import BIN, CHART, CRDS, HELMS, PROFILES, RUN_CHART, TOOLS, helm, obj
 from control_plane import cluster, here
 from processes import PATIENCE, arguments
 
-pytestmark = pytest.mark.skipif(not (TOOLS / "bin/kube-apiserver").exists(), reason="no control plane of Kubernetes here: conda-forge has it, by micromamba")
+pytestmark = pytest.mark.control_plane
 
 RELEASE = "train"
 JOB = {"apiVersion": "gossipgrad.dev/v1", "kind": "TrainingJob", "metadata": {"name": "long"},

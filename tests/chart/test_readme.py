@@ -14,7 +14,7 @@ README = ROOT / "README.md"
 REGISTRY = "registry.example.com"  # The tests' kubelet pulls no image.
 
 
-@pytest.mark.skipif(not (TOOLS / "bin/kube-apiserver").exists(), reason="no control plane of Kubernetes here")
+@pytest.mark.control_plane
 def test_the_helm_commands_of_the_readme_print_what_it_shows(tmp_path):
     commands = subprocess.check_output([ROOT / "tests/readme/commands", README, "--with", r"^helm\b"], text=True)
     shown = re.search(r"^    helm .*\n\n```text\n([^`]+)```", README.read_text(), re.MULTILINE)[1]

@@ -11,16 +11,13 @@ import tarfile
 import jsonschema
 import pytest
 import yaml
-from chart import BIN, CHART, HELMS, ROOT, RUN_CHART, TOOLS, WITHOUT_TLS, helm, objects_of, profile_file
+from chart import BIN, CHART, HELMS, ROOT, RUN_CHART, WITHOUT_TLS, helm, objects_of, profile_file
 from control_plane import ControlPlane, cluster, here
 from processes import PATIENCE
 from test_cluster import JOB, resource
 
 ARCHIVES = {path.name.removesuffix(".tar.gz"): path for path in (ROOT / "tests/chart/releases").glob("*.tar.gz")}
 RELEASES = sorted(ARCHIVES)
-needs_control_plane = pytest.mark.skipif(
-    not (TOOLS / "bin/kube-apiserver").exists(), reason="no control plane of Kubernetes here"
-)
 
 
 @pytest.fixture(scope="module")
@@ -62,8 +59,8 @@ class Namespace:
 
 
 def side_by_side(function, cases):
-    """Calls the function for all cases at once, since each mostly waits for Kubernetes."""
-    with concurrent.futures.ThreadPoolExecutor(len(cases)) as pool:
+    """Calls the function for four cases at a time, since each mostly waits for Kubernetes."""
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
         futures = [pool.submit(function, *case) for case in cases]
     failures = [future.exception() for future in futures if future.exception()]
     if failures:
@@ -133,7 +130,7 @@ def test_a_default_that_was_removed_stays_removed(chart, depth, tmp_path):
     assert objects_of(second.stdout) == objects_of(first.stdout)
 
 
-@needs_control_plane
+@pytest.mark.control_plane
 def test_a_pool_of_each_release_is_upgraded_while_it_trains(released, tmp_path):
     """The Pods run today's programs under each image tag. tests/cluster opens what earlier programs have stored."""
     values = {
@@ -242,7 +239,7 @@ def upgrade_to_todays_defaults(plane, charts, version):
     assert space.get("/api/v1", "secrets/train-gossipgrad-ca-tls")
 
 
-@needs_control_plane
+@pytest.mark.control_plane
 def test_a_release_of_an_earlier_chart_keeps_its_settings_and_gets_a_new_job(released, tmp_path):
     """The controllers make the Pods, but no node starts them."""
     with ControlPlane(tmp_path) as plane:
