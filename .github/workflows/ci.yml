@@ -35,7 +35,6 @@ jobs:
           - {name: quick, command: .ci/run quick, output: build/steps}
           - {name: lint, command: .ci/run lint, output: build/steps}
           - {name: cluster, command: .ci/run cluster, output: build/steps}
-          - {name: cuda, command: .ci/run cuda gpu, output: build/steps}
           - {name: python, command: .ci/run python, output: build/steps}
           - {name: chart-and-docs, command: .ci/run chart docs, output: build/steps}
           - {name: packages, command: scripts/package, output: dist}

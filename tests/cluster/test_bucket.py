@@ -39,7 +39,7 @@ class BucketTest(ShardedTest):
             self.assertFalse(any(secret.encode() in text for text in texts), secret)
 
 
-@CTest(timeout=900)
+@CTest(label="cluster-rest", timeout=900)
 class InBucket(BucketTest):
     def test_a_job_moves_from_the_disk_to_the_bucket_and_outlives_all_its_machines(self):
         self.team.open()
@@ -191,7 +191,7 @@ class InBucket(BucketTest):
         start(AWS_CONTAINER_CREDENTIALS_FULL_URI=self.proxy.endpoint, AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE=str(token))
 
 
-@CTest(timeout=900)
+@CTest(label="cluster-rest", timeout=900)
 class FailingBucket(BucketTest):
     def test_the_last_whole_checkpoint_survives_a_kill_a_full_disk_and_a_refused_key(self):
         self.team.open(*FLAG)

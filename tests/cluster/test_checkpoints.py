@@ -153,7 +153,7 @@ class ChangedJob(ClusterTest):
         self.assert_warns(warnings, "other settings: spec.data.mean changed from 0 to 0.5")
 
 
-@CTest(timeout=600)
+@CTest(label="cluster-rest", timeout=600)
 class WithoutACoordinator(ClusterTest):
     """Workers train on and write checkpoints while nobody hears of them."""
 

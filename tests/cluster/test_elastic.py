@@ -70,7 +70,7 @@ class Losses(ClusterTest):
         self.assertEqual(run.json()["state"], "Failed")
 
 
-@CTest(timeout=900)
+@CTest(label="cluster-rest", timeout=900)
 class ByHand(ClusterTest):
     """Daemons started one by one, which outlive what happens to the others."""
 
@@ -235,7 +235,7 @@ class ByHand(ClusterTest):
             self.assertEqual(done.returncode, 0, done.stderr)
 
 
-@CTest(timeout=900)
+@CTest(label="cluster-rest", timeout=900)
 class RollingRestart(ClusterTest):
     """As a StatefulSet does it: SIGTERM, wait for the exit, start a successor with that id, wait until it is ready."""
 

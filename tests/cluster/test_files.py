@@ -9,7 +9,7 @@ FAILED = 8
 REFUSED = 77  # gg-worker's exit code.
 
 
-@CTest(timeout=600)
+@CTest(label="cluster-rest", timeout=600)
 class Files(ShardedTest):
     def blocks(self):
         return list(self.team.state.glob("store.db.files/blocks/j*/*/*"))

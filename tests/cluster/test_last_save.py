@@ -14,7 +14,7 @@ FAILED = 8
 PRELUDE = "import os, signal, sys, time\nfrom saver import *\n"
 
 
-@CTest(timeout=600)
+@CTest(label="cluster-rest", timeout=600)
 class LastSave(ClusterTest):
     def setUp(self):
         super().setUp()

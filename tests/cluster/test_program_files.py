@@ -26,7 +26,7 @@ SAVES_AND_RESUMES = """
     """
 
 
-@CTest(timeout=600)
+@CTest(label="cluster-rest", timeout=600)
 class ProgramFiles(ClusterTest):
     def setUp(self):
         super().setUp()

@@ -149,7 +149,7 @@ class Formats(DataTest):
         self.assertLess(result["test_loss"], 0.1)  # the targets' variance is 5
 
 
-@CTest(timeout=400)
+@CTest(label="cluster-rest", timeout=400)
 class OnDaemons(DataTest):
     def submit(self, cluster, job, workers):
         cluster.ggctl("submit", "-f", job, "--set", f"workers.min={workers}", "--set", f"workers.max={workers}")

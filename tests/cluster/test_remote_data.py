@@ -25,7 +25,7 @@ def needs_token(request):
     return None if request.headers["Authorization"] == BEARER else (401, {})
 
 
-@CTest(timeout=400)
+@CTest(label="cluster-rest", timeout=400)
 class Remote(DataTest):
     def setUp(self):
         super().setUp()

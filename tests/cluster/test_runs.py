@@ -35,7 +35,7 @@ def pinned_threads(pid, usable):
     return pinned
 
 
-@CTest(timeout=400)
+@CTest(label="cluster-rest", timeout=400)
 class Runs(ClusterTest):
     def test_any_number_of_workers_finishes(self):
         for workers in (1, 2, 3, 5) if SLOW else (1, 2, 3, 5, 8, 16):

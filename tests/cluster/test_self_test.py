@@ -14,7 +14,7 @@ SKIP = r"""printf '{\n"result": "skipped"\n}\n'; exit"""
 CPU_PARTS = "*device?onednn*|--self-test*device?reference*"
 
 
-@CTest(timeout=600)
+@CTest(label="cluster-rest", timeout=600)
 class SelfTest(ClusterTest):
     def setUp(self):
         super().setUp()

@@ -15,7 +15,7 @@ def shards(directory, number):
     return {f"{directory}/shard-{rank}": f"{number} of {rank}" for rank in (0, 1)}
 
 
-@CTest(timeout=600)
+@CTest(label="cluster-rest", timeout=600)
 class SharedDisk(ShardedTest):
     def run_program(self, scenario, *flags, workers=2, **fields):
         self.team.open()

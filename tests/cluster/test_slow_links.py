@@ -44,7 +44,7 @@ class SlowLinks(ClusterTest):
 
 
 @unittest.skipIf(WHY_NOT, WHY_NOT)
-@CTest(timeout=600)
+@CTest(label="cluster-rest", timeout=600)
 class SlowDownload(ClusterTest):
     def test_a_prepared_worker_waits_for_one_whose_download_advances(self):
         """The download takes 44 s: more than the start timeout, and than the 30 s that a worker adds to it."""

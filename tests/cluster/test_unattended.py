@@ -259,7 +259,7 @@ class Identities(TeamTest):
         self.assertEqual(sent, {"job.sh", "new", "kept.json", "data/rows", "inner/a"})
 
 
-@CTest(timeout=600)
+@CTest(label="cluster-rest", timeout=600)
 class Costs(TeamTest):
     def test_no_process_outlives_its_job_or_its_worker(self):
         team = self.open()

@@ -34,7 +34,7 @@ def table():
         yield f"{workload} {setting:30} {' '.join(cells)}"
 
 
-@CTest(timeout=600)
+@CTest(label="cluster-rest", timeout=600)
 class Verdicts(unittest.TestCase):
     def test_they_are_the_recorded_ones(self):
         self.assertEqual(list(table()), RECORDED.read_text().splitlines())

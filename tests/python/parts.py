@@ -17,10 +17,11 @@ LONG_PARTS = {
 # CI has about 15 CPU minutes for `python`. It keeps the unit tests, and jobs on the default path of each interface.
 # These tests go to `python-rest`: all of the first modules, and those of the others whose names match the expression.
 MODULES_OUTSIDE_CI = (
-    *("by_hand", "coded_jobs", "device", "gpu_ggrun", "groups", "job_launchers", "late_and_slow", "one_world"),
-    *("other_device", "outer", "sign_kernel", "signs", "trained_models"),
+    *("by_hand", "coded_jobs", "device", "gpu_ggrun", "groups", "job_launchers", "kinds", "late_and_slow"),
+    *("one_world", "other_device", "outer", "sign_kernel", "signs", "trained_models"),
 )
 TESTS_OUTSIDE_CI = {
+    "adapter_shares": "lightning|accelerate",
     "cluster": "bit_for_bit|over_tls|stop_early|one_rank_evaluates",
     "codec": "fsdp_processes",
     "coded": "gpu_kernels",
@@ -36,7 +37,7 @@ TESTS_OUTSIDE_CI = {
     "parquet": "list_of_labels|columns_of_labels",
     "process": "early_exit|inside_backward|exception_is_reported",
     "recorded": "lightning|transformers",
-    "rented": "can_be_reached",
+    "rented": "the_guide|can_be_reached",
     "routes": "unequal_sites|very_slow_link",
     "sharded": r"compression\[(?!plain])|very_slow_link",
     "signals": "launcher|torchrun|ctrl_c|says_why",
