@@ -59,8 +59,8 @@ class Namespace:
 
 
 def side_by_side(function, cases):
-    """Calls the function for four cases at a time, since each mostly waits for Kubernetes."""
-    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+    """Calls the function for all cases at once, since each mostly waits for Kubernetes."""
+    with concurrent.futures.ThreadPoolExecutor(len(cases)) as pool:
         futures = [pool.submit(function, *case) for case in cases]
     failures = [future.exception() for future in futures if future.exception()]
     if failures:
@@ -143,10 +143,11 @@ def test_a_pool_of_each_release_is_upgraded_while_it_trains(released, tmp_path):
     def upgrade(release, version):
         space = Namespace(plane, release, version)
         name = f"from-{space.name}"
+        tls_flags = []
 
         def ggctl(*arguments):
             address = space.get("/api/v1", f"pods/{name}-gossipgrad-coordinator-0")["status"]["podIP"]
-            command = [BIN / "ggctl", f"--server={here(address)}:7070", *arguments]
+            command = [BIN / "ggctl", f"--server={here(address)}:7070", *tls_flags, *arguments]
             return subprocess.check_output(command, text=True, timeout=PATIENCE)
 
         def status():
@@ -161,6 +162,9 @@ def test_a_pool_of_each_release_is_upgraded_while_it_trains(released, tmp_path):
             plane.wait_for(trains, f"the job in {space.name} to pass step {past_step}")
 
         space.helm("install", name, released[release] / "gossipgrad", "--wait", values=values)
+        secret = f"{name}-gossipgrad-client-tls"
+        if space.get("/api/v1", f"secrets/{secret}"):  # This release has TLS by default.
+            tls_flags.append(f"--tls={plane.fetch_secret(space.name, secret, tmp_path / name)}")
         ggctl("submit", "-f", tmp_path / "job.yaml", "--set=workers.min=1")
         await_training(0)
         step = status()["progress"]["step"]
