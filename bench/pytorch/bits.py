@@ -48,6 +48,10 @@ class Bits(Benchmark):
         mbit = BITS * parameters(job["width"]) / job["min_step_seconds"] / 1e6
         link = runs.Link(ROUND_TRIP_MS * (method is FAR), method is FAR, BURST_BYTES, QUEUE_MS)
         recipe = self._recipe(method, steps, **job)
+        if method in (OURS, FAR):  # A job measures its computing, so its waits must not shorten the padding.
+            recipe = dataclasses.replace(
+                recipe, accumulates=True, pads_batches=True, gpu_seconds=recipe.min_step_seconds, min_step_seconds=0
+            )
         with runs.started(self._programs, recipe, method.exchange, mbit, link=link) as run:
             loss = run.loss()
             events = [run.events(slot) for slot in range(run.size)]
