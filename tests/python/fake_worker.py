@@ -20,7 +20,7 @@ from gossipgrad._replica.model import Overrides
 from gossipgrad._session.session import Session
 
 TIMEOUT_SECONDS = 60
-_KEYS_OF_NEXT = {"op", "logged", "learning_rate", "data_seconds", "due"}
+_KEYS_OF_NEXT = {"op", "logged", "learning_rate", "data_seconds", "loading_seconds", "due"}
 _OPTIONAL_KEYS_OF_NEXT = {"warnings", "resizes", "room", "has_room", "has_rare_rows", "notes", "leaving"}
 
 

@@ -5,6 +5,7 @@ import collections
 import itertools
 import random
 import threading
+import time
 
 import pytest
 import torch
@@ -281,3 +282,36 @@ def test_a_joining_worker_that_counts_the_epochs_itself_fails_alone():
         with Worker(start=(1, 4), joins=joins) as worker, pytest.raises(RuntimeError, match=r"job\.epochs") as caught:
             list(join(worker)[0].loader(range(4), epochs=2))
         assert isinstance(caught.value, Error) != joins
+
+
+class SlowSamples:
+    def __len__(self):
+        return 24
+
+    def __getitem__(self, index):
+        time.sleep(0.01)
+        return index
+
+
+class SlowStream(IterableDataset):
+    def __len__(self):
+        return 24
+
+    def __iter__(self):
+        return map(SlowSamples().__getitem__, range(24))
+
+
+@pytest.mark.parametrize(("data", "processes"), [(SlowSamples(), 2), (SlowStream(), 1), (SlowSamples(), 0)])
+def test_a_step_reports_what_its_batch_has_cost_the_loaders_processes(data, processes):
+    with Worker() as worker:
+        job, train = join(worker)
+        loader, read = job.loader(data, batch_size=4, shuffle=False, num_workers=processes, collate_fn=list), []
+        for _ in job.epochs():
+            for batch in loader:
+                assert loader.collate_fn is list
+                read += batch
+                train(torch.tensor(batch))
+                time.sleep(0.1)  # The next batch is ready when the script asks for it.
+    assert read == [*range(24)]
+    seconds = [request["loading_seconds"] for request in worker.requests if request["op"] == "next"]
+    assert min(seconds[-3:]) >= 0.039 / processes if processes else not any(seconds)

@@ -146,8 +146,9 @@ def test_logged_numbers():
             job.log(loss=torch.ones(1, requires_grad=True), odd=float("nan"))
             job.log(loss=2)
         job.log(accuracy=0.5)
+    times = {"data_seconds": 0, "loading_seconds": 0}
     assert worker.requests[-3:] == [
-        {"op": "next", "logged": {"loss": 1.5, "odd": "nan"}, "learning_rate": 0.1, "data_seconds": 0, "due": []},
+        {"op": "next", "logged": {"loss": 1.5, "odd": "nan"}, "learning_rate": 0.1, **times, "due": []},
         {"op": "finish", "due": []},
         {"op": "log", "logged": {"accuracy": 0.5}},
     ]

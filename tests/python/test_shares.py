@@ -260,3 +260,10 @@ def test_a_script_that_draws_its_own_data_is_told_its_batches(tmp_path):
     fast, slow = run_unequal(tmp_path, "own_data", "gossip-grad")
     assert {step: len(ids) for step, ids in samples_by("step", fast, slow).items()} == dict.fromkeys(range(50), 24)
     assert len(samples_by("step", fast)[40]) > 14
+
+
+@pytest.mark.long
+def test_workers_that_wait_for_their_loaders_get_shares_by_the_loaders_speeds(tmp_path):
+    fast, _ = run_unequal(tmp_path, "slow_data", "gossip-grad", speeds=("1", "0.5"))
+    sizes = [len(ids) for step, ids in samples_by("step", fast).items() if step >= 25]
+    assert all(14 <= size <= 18 for size in sizes), sizes

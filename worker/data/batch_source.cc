@@ -26,6 +26,7 @@ struct BatchBuffer {
   std::vector<SampleId> ids;
   std::vector<float> targets;
   absl::Status status;  // of its assembly
+  absl::Duration loading;
 };
 
 absl::StatusOr<BatchBuffer> MakeBuffer(const SampleShape& shape, int64_t targets,
@@ -109,7 +110,8 @@ class PrefetchingBatchSource final : public BatchSource {
                  .labels = buffer.labels,
                  .slots = buffer.slots,
                  .ids = buffer.ids,
-                 .targets = buffer.targets};
+                 .targets = buffer.targets,
+                 .loading = buffer.loading};
   }
 
   int QueueDepth() override {
@@ -135,8 +137,10 @@ class PrefetchingBatchSource final : public BatchSource {
         step = *wanted_;
         into = &buffers_[filling_];
       }
+      const absl::Time begin = RealClock().Now();
       FailAt(FailPoint::kBatch).IgnoreError();
       into->status = Assemble(step, *into);
+      into->loading = RealClock().Now() - begin;
       MutexLock lock(&monitor_.mu);
       assembled_ = true;
       monitor_.changed.NotifyAll();

@@ -33,6 +33,7 @@ struct Batch {
       slots;  // where they lie in the store; distinct unless the shard is smaller than N
   absl::Span<const SampleId> ids = {};   // which samples they are
   absl::Span<const float> targets = {};  // N x Dataset::targets
+  absl::Duration loading = {};           // The real time that the background thread took for it.
 };
 
 struct BatchSourceOptions {

@@ -77,6 +77,7 @@ absl::StatusOr<StepResult> StepLoop::Step(uint64_t step) {
   metrics.Set(GaugeId::kDataQueueDepth, source.QueueDepth());
   GG_ASSIGN_OR_RETURN(const Batch batch, source.Next(step, parts_.batch_deadline));
   metrics.Add(CounterId::kDataStallSeconds, absl::ToDoubleSeconds(parts_.clock->Now() - begin));
+  if (parts_.clock == &RealClock()) phases.AddLoading(batch.loading);  // A simulation must repeat.
   const auto commit = [&] {  // nobody reads the store now; what it takes is waiting for a neighbour
     const auto scope = PhaseTimer::Scope::Ring(phases);
     return parts_.ring->Commit();

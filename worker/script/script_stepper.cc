@@ -138,6 +138,7 @@ class ScriptStepper final : public Stepper {
     context_.phases->Move(
         Phase::kForward, Phase::kData,
         std::min(script_.data_time(), context_.phases->total(Phase::kForward) - computed));
+    context_.phases->AddLoading(script_.loading_time());
     if (IsCheckDue()) GG_RETURN_IF_ERROR(CheckWeights());
     const size_t samples = reader_.EndStep(*stats);
     GG_RETURN_IF_ERROR(shared_.interrupted);

@@ -72,6 +72,10 @@ class PhaseTimer {
   }
   absl::Duration between_steps() const { return between_steps_; }  // by this timer
 
+  // The time that a loader took for a step's samples in the background. It overlaps the phases.
+  void AddLoading(absl::Duration time) { loading_ += time; }
+  absl::Duration loading() const { return loading_; }  // by this timer
+
   // For time that is in no phase, because the timer was stopped or it was discounted.
   void AddEvaluation(absl::Duration time) { evaluation_ += time; }
   double evaluation_ratio() const;  // of training and evaluation together, 0..1
@@ -116,6 +120,7 @@ class PhaseTimer {
   absl::Time started_;      // last Start
   absl::Duration earlier_;  // wall time of earlier stretches
   absl::Duration between_steps_;
+  absl::Duration loading_;
   absl::Duration evaluation_;
   absl::Duration restored_;  // wall time that came from a checkpoint
   std::array<absl::Duration, kPhaseCount + 2> spent_{};

@@ -16,6 +16,7 @@ void ProgressMeter::Begin(const PhaseTimer& phases) {
   measured_wall_ = phases.wall() - phases.between_steps();
   measured_wait_ = phases.total(Phase::kCommWait) - phases.between_steps();
   measured_data_ = phases.total(Phase::kData);
+  measured_loading_ = phases.loading();
   if (paused_) measured_pause_ = paused_();
   if (core_wait_) measured_core_wait_ = core_wait_();
 }
@@ -33,6 +34,12 @@ void ProgressMeter::MeasureSteps(const PhaseTimer& phases) {
   // A process that is stopped while it waits is slow itself.
   const double paused = paused_ ? since(measured_pause_, paused_()) / steps_ : 0;
   progress_.step_wait_seconds = std::clamp(wall - paused, 0.0, progress_.step_wait_seconds);
+  // A loader works on while its worker waits. Without that wait, the step would wait for it.
+  const double loading = since(measured_loading_, phases.loading()) / steps_;
+  const double hidden = std::clamp(loading - (wall - progress_.step_wait_seconds), 0.0,
+                                   progress_.step_wait_seconds);
+  progress_.step_wait_seconds -= hidden;
+  progress_.step_data_seconds += hidden;
   progress_.step_seconds = wall - progress_.step_wait_seconds;
   if (core_wait_) {
     // The kernel counts a pause by the CPU quota as a wait for a core.

@@ -75,7 +75,7 @@ class ProgressMeter {
   // Done since MeasureSteps, and what had been counted then. The loop's time leaves evaluation out.
   uint32_t steps_ = 0;
   absl::Duration measured_wall_, measured_wait_, measured_data_, measured_pause_;
-  absl::Duration measured_core_wait_;
+  absl::Duration measured_core_wait_, measured_loading_;
 };
 
 }  // namespace gg

@@ -18,6 +18,7 @@ from .._base.errors import UsageError
 from .._protocol.messages import Frame, Message, Plan, share_of
 from .._session.data_traits import FirstSamples
 from .._session.session import Session
+from .load_timer import timed_batches
 from .order import Sampled, Shuffled, order_of
 from .streams import ENDLESS, Stream
 
@@ -68,7 +69,7 @@ class Shard:
             processes = {name: options.pop(name) for name in OF_PROCESSES if name in options}
             processes["prefetch_factor"] = (processes.get("prefetch_factor") or 2) * batch_size
             options.pop("persistent_workers", None)
-            self._order = dataset = Stream(_whole(dataset), shuffle, processes)
+            self._order = dataset = Stream(_whole(dataset), shuffle, processes, session.logged.add_loading)
         else:
             self._order = order_of(dataset, shuffle, sampler, batch_sampler, session.worker.warn)
         self.records = length = self._order.length
@@ -169,7 +170,7 @@ class Shard:
             if isinstance(self._order, Stream):
                 self._order.readers = self._session.state.readers
                 self._order.is_own = self._session.state.own_streams
-            self._batches = iter(self.loader)
+            self._batches = timed_batches(self.loader, self._session.logged.add_loading)
         batch = next(self._batches, otherwise)
         self._session.logged.data_seconds += time.perf_counter() - began
         return batch

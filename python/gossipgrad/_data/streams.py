@@ -29,6 +29,7 @@ from .._base.errors import UsageError
 from .._base.fingerprint import fingerprint
 from .._base.seeds import derive, global_seed, save_generators, seed_generators
 from .._session import data_traits
+from .load_timer import timed_batches
 
 ENDLESS = 2**62
 _MIN_SHARDS_OF_UNEVEN_LANE = 16  # the records of a shorter lane come round more often
@@ -119,8 +120,11 @@ class Stream:
     is_own: each process has another stream, and so reads all of it.
     """
 
-    def __init__(self, stream: Any, shuffle: bool, processes: dict[str, Any]) -> None:
-        """`processes` are the DataLoader's arguments for them."""
+    def __init__(
+        self, stream: Any, shuffle: bool, processes: dict[str, Any], note_loading: Callable[[float], None]
+    ) -> None:
+        """`processes` are the DataLoader's arguments for them. `note_loading` gets the seconds that they take."""
+        self._note_loading = note_loading
         start = functools.partial(_start_process, processes.get("worker_init_fn"))
         self._stream, self._shuffle, self._processes = stream, shuffle, {**processes, "worker_init_fn": start}
         self.length, self.readers, self._name = stream_length(stream), 1, type(stream).__name__
@@ -241,7 +245,8 @@ class Stream:
     def _iterate(self, part: Any, max_processes: int) -> Iterator[Any]:
         if not (count := min(self._processes.get("num_workers", 0), max_processes)):
             return itertools.chain(part)
-        return iter(DataLoader(part, None, collate_fn=_unchanged, **{**self._processes, "num_workers": count}))
+        loader = DataLoader(part, None, collate_fn=_unchanged, **{**self._processes, "num_workers": count})
+        return timed_batches(loader, self._note_loading)
 
 
 class _Pickler(pickle.Pickler):

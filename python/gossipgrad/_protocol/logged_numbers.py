@@ -12,6 +12,7 @@ import torch
 from .._base import staging
 from .._base.dtensor import gathered
 from .._base.errors import UsageError
+from .messages import Request
 
 _MAX_NAMES = 32
 _NAME = re.compile(r"[A-Za-z0-9_./-]{1,63}")
@@ -42,6 +43,16 @@ class Logged:
         self._values: dict[str, list[Any]] = {}
         self.held: dict[str, list[Any]] = {}  # of the step before
         self.data_seconds = 0.0  # that the present step has waited for its batches
+        self.loading_seconds = 0.0  # that the loader's processes have taken for them, side by side
+
+    def add_loading(self, seconds: float) -> None:
+        self.loading_seconds += seconds
+
+    def take_times(self) -> Request:
+        """Returns the keys of `next` for the present step's times, and begins the next step's."""
+        keys: Request = {"data_seconds": self.data_seconds, "loading_seconds": self.loading_seconds}
+        self.data_seconds = self.loading_seconds = 0.0
+        return keys
 
     def add(self, name: str, value: Any) -> None:
         if isinstance(value, torch.Tensor):

@@ -66,6 +66,7 @@ class Request(Plan, total=False):
     due: list[str]
     learning_rate: float | str
     data_seconds: float
+    loading_seconds: float
     has_room: bool
     has_rare_rows: bool
     leaving: bool

@@ -505,7 +505,6 @@ class Session:
         self._enter(Phase.BETWEEN_STEPS)
         self.updates.set_batch(None)
         rate = number(float(self.script.optimizers[0].param_groups[0].get("lr") or 0.0))
-        seconds, self.logged.data_seconds = self.logged.data_seconds, 0.0
         state.final = op == "finish" and state.edits.converted()
         if not state.final:
             state.replica.publish()
@@ -519,7 +518,7 @@ class Session:
         if stepped:
             worker.calls.await_device()
         logged = self._take_logged(late=stepped and not is_last)
-        keys: Request = {"op": op, "logged": logged, "due": due, "learning_rate": rate, "data_seconds": seconds}
+        keys: Request = {"op": op, "logged": logged, "due": due, "learning_rate": rate, **self.logged.take_times()}
         if stepped and worker.size > 1 and next(self._steps) % _ROOM_STEPS == 0:
             keys.update(signs.room(state.replica))
         if self.updates.rare_rows.are_many:

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Fits a line on workers of unequal speed, and writes down each batch and the final weights.
 
-unequal.py OUT accumulating|told_length|loses_a_worker|loses_in_a_round|smaller_batches|own_data SPEED,...
+unequal.py OUT accumulating|told_length|loses_a_worker|loses_in_a_round|smaller_batches|own_data|slow_data SPEED,...
 """
 
+import functools
 import json
 import os
 import pathlib
@@ -28,13 +29,18 @@ def make():
     return model, torch.optim.SGD(model.parameters(), lr=0.02, momentum=0.5), data
 
 
+def load_slowly(samples, speed):
+    time.sleep(2 * SECONDS_PER_SAMPLE * len(samples) / speed)
+    return torch.utils.data.default_collate(samples)
+
+
 def main(out, loop, speeds):
     model, optimizer, data = make()
     job = gossipgrad.join(model, optimizer)
     speed, records, ends, biases = float(speeds.split(",")[job.rank]), [], [], []
 
     def train(ids, inputs, targets, **more):
-        time.sleep(SECONDS_PER_SAMPLE * len(ids) / speed)
+        time.sleep(0 if loop == "slow_data" else SECONDS_PER_SAMPLE * len(ids) / speed)
         ((model(inputs) - targets).square().mean() / job.batches_in_step).backward()
         records.append({"step": job.step, "ids": ids.tolist(), **more})
 
@@ -50,6 +56,8 @@ def main(out, loop, speeds):
     else:
         sizes = {"batch_size": 5 if speed == 1 else 3, "global_batch": GLOBAL_BATCH}
         sizes = {"batch_size": 8} if loop == "smaller_batches" else sizes
+        if loop == "slow_data":
+            sizes |= {"batch_size": 24, "num_workers": 1, "collate_fn": functools.partial(load_slowly, speed=speed)}
         loader, loses = job.loader(data, epochs=EPOCHS, shuffle=False, **sizes), loop.startswith("loses")
         for epoch in job.rounds() if loop == "loses_in_a_round" else job.epochs():
             length = len(loader) if loses or loop == "told_length" else None

@@ -212,9 +212,12 @@ absl::Status ScriptSession::TakeNumbers(const nlohmann::json& keys) {
   if (const auto rate = keys.find("learning_rate"); rate != keys.end()) {
     learning_rate_ = NumberOf(*rate).value_or(learning_rate_);
   }
-  if (const auto seconds = keys.find("data_seconds"); seconds != keys.end()) {
-    data_time_ = absl::Seconds(std::max(0.0, NumberOf(*seconds).value_or(0)));
-  }
+  const auto take_time = [&keys](const char* key, absl::Duration& time) {
+    if (const auto seconds = keys.find(key); seconds != keys.end())
+      time = absl::Seconds(std::max(0.0, NumberOf(*seconds).value_or(0)));
+  };
+  take_time("data_seconds", data_time_);
+  take_time("loading_seconds", loading_time_);
   if (const auto room = keys.find("has_room"); room != keys.end()) gpu_has_room_ = *room == true;
   has_rare_rows_ |= keys.contains("has_rare_rows");
   const auto logged = keys.find("logged");

@@ -115,6 +115,8 @@ class ScriptSession {
   double learning_rate() const { return learning_rate_; }
   // How long the last step waited for the job's loader.
   absl::Duration data_time() const { return data_time_; }
+  // How long that loader's processes took for the step's batches, side by side.
+  absl::Duration loading_time() const { return loading_time_; }
   // Whether its GPU can hold the state of sign-mean. None: it trains on the CPU.
   std::optional<bool> gpu_has_room() const { return gpu_has_room_; }
   // As gossipgrad.v1.Progress.
@@ -137,7 +139,7 @@ class ScriptSession {
   LoggedNumbers logged_;
   ScriptHistory history_;
   double learning_rate_ = 0;
-  absl::Duration data_time_;
+  absl::Duration data_time_, loading_time_;
   std::optional<bool> gpu_has_room_;
   bool has_rare_rows_ = false;
   Resizes resizes_ = Resizes::kAtOnce;

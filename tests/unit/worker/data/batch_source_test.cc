@@ -12,6 +12,7 @@
 
 #include "absl/strings/string_view.h"
 #include "core/clock.h"
+#include "core/fail_points.h"
 #include "core/rng.h"
 
 namespace gg {
@@ -52,6 +53,15 @@ std::unique_ptr<BatchSource> Make(ShardStore& store, int64_t batch_size, int64_t
       store, {.batch_size = batch_size, .steps_per_epoch = steps, .seed = seed, .rank = rank});
   EXPECT_TRUE(source.ok()) << source.status();
   return *std::move(source);
+}
+
+TEST(BatchSource, ABatchTellsHowLongItsAssemblyTook) {
+  const MemoryDataset set = Counted(4);
+  ShardStore store(set, {0, 4});
+  const auto source = Make(store, 4, 1);
+  ASSERT_TRUE(ArmFailPoints("batch=sleep(20)").ok());
+  EXPECT_GE(Get(*source, 0).loading, absl::Milliseconds(20));
+  EXPECT_TRUE(ArmFailPoints("").ok());
 }
 
 TEST(BatchSource, EachSlotOncePerEpochAndTheLastBatchIsFilledUpFromTheStart) {

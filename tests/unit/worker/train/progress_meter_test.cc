@@ -71,6 +71,32 @@ TEST(ProgressMeter, APauseDuringAWaitIsTheWorkersOwnTime) {
   ASSERT_TRUE(clock.Run({run}).ok());
 }
 
+TEST(ProgressMeter, AWaitThatHidesTheLoaderIsTheWorkersOwnTime) {
+  SimClock clock(absl::Hours(1));
+  NoReports reporter;
+  ProgressMeter meter(clock, reporter, 100, 10, 1);
+  PhaseTimer phases(clock);
+  const auto run = [&] {
+    phases.Start();
+    phases.AddLoading(absl::Seconds(9));  // in an earlier view
+    meter.Begin(phases);
+    uint64_t position = 0;
+    for (const auto& [loading, own] : {std::pair(0.05, 0.1), {0.6, 0.6}, {2.0, 1.0}}) {
+      phases.Enter(Phase::kForward);
+      clock.Compute(absl::Milliseconds(100));
+      phases.Enter(Phase::kCommWait);
+      clock.Compute(absl::Milliseconds(900));
+      phases.Enter(Phase::kOther);
+      phases.AddLoading(absl::Seconds(loading));
+      meter.AfterStep(++position, 0, 1, 1, {}, -1, phases);
+      EXPECT_NEAR(meter.last().step_seconds, own, 1e-9);
+      EXPECT_NEAR(meter.last().step_data_seconds, own - 0.1, 1e-9);
+      EXPECT_NEAR(meter.last().step_wait_seconds, 1 - own, 1e-9);
+    }
+  };
+  ASSERT_TRUE(clock.Run({run}).ok());
+}
+
 TEST(StepNumbers, KnowsTheLastStepsHoweverManyHaveSkipped) {
   StepNumbers numbers;
   for (uint64_t step = 1; step <= 1000; ++step) {
