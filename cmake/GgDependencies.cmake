@@ -179,7 +179,10 @@ if(NOT GG_WITH_CUDA STREQUAL "OFF")
     enable_language(CUDA)
     string(APPEND CMAKE_CUDA_FLAGS " ${GG_CUDA_FLAGS}")
     # Named as an include folder of a library, /usr/include would come before that of the C++ headers, which need it after.
-    list(APPEND CMAKE_CUDA_IMPLICIT_INCLUDE_DIRECTORIES ${CMAKE_CXX_IMPLICIT_INCLUDE_DIRECTORIES})
+    # A conda environment's libraries must still be named, since a second host compiler would take the system's.
+    set(system_includes ${CMAKE_CXX_IMPLICIT_INCLUDE_DIRECTORIES})
+    list(FILTER system_includes INCLUDE REGEX "/usr/(local/)?include")
+    list(APPEND CMAKE_CUDA_IMPLICIT_INCLUDE_DIRECTORIES ${system_includes})
   elseif(GG_WITH_CUDA STREQUAL "ON")
     message(FATAL_ERROR "GG_WITH_CUDA=ON, but ${GG_CUDA_OBSTACLE}")
   else()

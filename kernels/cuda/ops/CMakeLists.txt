@@ -7,7 +7,7 @@ gg_library(kernels/cuda/ops
   SRCS
     ${kernels}
     channels_last.cc cudnn/convolution.cc cudnn/convolution_tuner.cc cuda_kernel.cc cudnn/cudnn_activation.cc cudnn/cudnn_batch_norm.cc cudnn/cudnn_lrn.cc cudnn/cudnn_ops.cc
-    cudnn/cudnn_pooling.cc cudnn/descriptors.cc identity.cc linear.cc matmul.cc prepare.cc products.cc
+    cudnn/cudnn_pooling.cc cudnn/descriptors.cc identity.cc linear.cc matmul.cc old_glibc.cc prepare.cc products.cc
   DEPS core model model/ops kernels kernels/reference/ops kernels/cuda/base
   EXT cuda
   ABSL status statusor strings span cleanup time)
