@@ -36,8 +36,8 @@ void ProgressMeter::MeasureSteps(const PhaseTimer& phases) {
   progress_.step_wait_seconds = std::clamp(wall - paused, 0.0, progress_.step_wait_seconds);
   // A loader works on while its worker waits. Without that wait, the step would wait for it.
   const double loading = since(measured_loading_, phases.loading()) / steps_;
-  const double hidden = std::clamp(loading - (wall - progress_.step_wait_seconds), 0.0,
-                                   progress_.step_wait_seconds);
+  const double hidden =
+      std::clamp(loading - (wall - progress_.step_wait_seconds), 0.0, progress_.step_wait_seconds);
   progress_.step_wait_seconds -= hidden;
   progress_.step_data_seconds += hidden;
   progress_.step_seconds = wall - progress_.step_wait_seconds;
