@@ -24,6 +24,7 @@ def _collate_with_time(collate: Callable[[Any], Any], samples: Any) -> tuple[Any
 
 class _TimedBatches(Iterator[Any]):
     def __init__(self, loader: DataLoader[Any], note_seconds: Callable[[float], None]) -> None:
+        asked_at = time.monotonic()
         collate = loader.collate_fn
         loader.collate_fn = functools.partial(_collate_with_time, collate)
         try:
@@ -33,12 +34,13 @@ class _TimedBatches(Iterator[Any]):
         self._note_seconds = note_seconds
         self._processes = loader.num_workers
         # A DataLoader keeps so many batches on order, and orders another whenever it hands one out.
-        self._ordered_at = deque([time.monotonic()] * (self._processes * (loader.prefetch_factor or 1)))
+        self._ordered_at = deque([asked_at] * (self._processes * (loader.prefetch_factor or 1)))
         self._free_since: dict[int, float] = {}  # by process
 
     def __next__(self) -> Any:
+        asked_at = time.monotonic()  # Afterwards is too late: the process may already be at work on the new order.
         batch, process, ready_at = next(self._batches)
-        self._ordered_at.append(time.monotonic())
+        self._ordered_at.append(max(asked_at, ready_at))
         # The first batch of a process includes its start, and does not count.
         began_at = max(self._ordered_at.popleft(), self._free_since.get(process, ready_at))
         self._free_since[process] = ready_at
