@@ -16,6 +16,11 @@ trap 'exit 130' INT TERM HUP
 
 log_of() { echo "$step_logs/${1// /-}.log"; }
 
+# failed_tests LOG: the first tests that pytest or ctest lists as failed, each on a line of its own after a line break.
+failed_tests() {
+  grep -m 10 -E '^(FAILED|ERROR) |^\s+[0-9]+ - .* \((Failed|Timeout|SEGFAULT|Subprocess)' "$1" | while read -r line; do printf '\n  %s' "$line"; done
+}
+
 skip() {
   if [ -n "${GG_SKIPS_FAIL:-}" ]; then failed+=("$1: may not be skipped: $2"); else skipped+=("$1: $2"); fi
 }
@@ -53,7 +58,7 @@ end_step() {
     0) passed=$((passed + 1)) ;;
     77) skip "$name" "$(tail -n 1 "$log")" ;;
     124 | 137) failed+=("$name: killed, or not finished after ${step_minutes[$name]} minutes ($log)") ;;
-    *) failed+=("$name: exit status $status ($log)") ;;
+    *) failed+=("$name: exit status $status ($log)$(failed_tests "$log")") ;;
   esac
   mapfile -t -O "${#skipped_cases[@]}" skipped_cases < <(sed -n 's/^skipped: //p' "$log")
   return "$status"

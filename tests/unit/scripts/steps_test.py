@@ -44,6 +44,11 @@ class Steps(unittest.TestCase):
         self.assertIn("why\n", output)
         self.assertIn("FAILED two words: exit status 3", output)
 
+    def test_the_summary_names_the_tests_that_failed(self):
+        lines = ["FAILED tests/a.py::test_b - assert 0", "\\t 7 - core_test (Timeout)"]
+        _, output = self.run_steps(f"step bad 1 sh -c \"printf '{lines[0]}\\n{lines[1]}\\n'; exit 1\"")
+        self.assertIn(f"bad.log)\n  {lines[0]}\n  7 - core_test (Timeout)\nsteps:", output)
+
     def test_skips_are_counted_with_their_reasons(self):
         status, output = self.run_steps("step gpu 1 sh -c 'echo no driver; exit 77';"
                                         "step unit 1 printf 'skipped: a: no bf16\\nskipped: a: no bf16\\n'")
