@@ -19,7 +19,7 @@ from gossipgrad._protocol.link import SocketLink
 from gossipgrad._replica.model import Overrides
 from gossipgrad._session.session import Session
 
-TIMEOUT_SECONDS = 60
+TIMEOUT_SECONDS = 180  # A script may take a minute to import torch on busy cores.
 _KEYS_OF_NEXT = {"op", "logged", "learning_rate", "data_seconds", "loading_seconds", "due"}
 _OPTIONAL_KEYS_OF_NEXT = {"warnings", "resizes", "room", "has_room", "has_rare_rows", "notes", "leaving"}
 

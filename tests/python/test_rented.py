@@ -9,6 +9,7 @@ import shutil
 import subprocess
 import sys
 import textwrap
+import time
 from pathlib import Path
 
 import pytest
@@ -149,12 +150,14 @@ def test_a_job_takes_the_workers_that_can_be_reached(cloud):
 
 def test_a_token_expires_but_its_machine_stays(cloud):
     cloud.open()
-    token = cloud.laptop.run("ggctl join-command --valid 4s --token-only").strip()
     early, late = cloud.rent("early"), cloud.rent("late")
+    token = cloud.laptop.run("ggctl join-command --valid 30s --token-only").strip()
+    expired_at = time.monotonic() + 31
     worker = early.start(f"GOSSIPGRAD_JOIN={token} gg-worker")
     early.await_log("registered")
     worker.terminate()
-    assert "expired" in late.run(f"sleep 5; gg-worker --join {token}", check=False)
+    time.sleep(max(0, expired_at - time.monotonic()))
+    assert "expired" in late.run(f"gg-worker --join {token}", check=False)
     assert "incomplete" in late.run(f"gg-worker --join {token[:-20]}", check=False)
     for mistake in ("gg-worker", "gg-worker --join-file", "ggctl", "ggctl login", "ggctl login x"):
         assert token[-40:] not in late.run(f"{mistake} {token}", check=False)

@@ -224,7 +224,7 @@ def test_a_job_counts_steps_without_compression(tmp_path):
 )
 def test_ggctl_names_a_mistake_at_once(flags, program, message):
     command = [BIN / "ggctl", "local", "run", "--workers", "2", *flags, "--", sys.executable, "-c", program]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=60)
+    done = subprocess.run(command, capture_output=True, text=True, timeout=180)
     assert done.returncode and message in done.stderr and "all ranks restart" not in done.stderr
 
 
