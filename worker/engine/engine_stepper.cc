@@ -131,6 +131,7 @@ class EngineStepper final : public Stepper {
                       .clock = view_.clock,
                       .metrics = view_.metrics,
                       .reporter = view_.reporter,
+                      .is_leaving = c_.is_leaving,
                       .total_steps = c_.plan.total_steps,
                       .steps_per_epoch = c_.plan.steps_per_epoch,
                       .ring_deadline = absl::Seconds(view_.spec.exchange.deadline_seconds)});
@@ -206,8 +207,8 @@ class EngineStepper final : public Stepper {
 
   absl::Status EndTraining() override {
     GG_ASSIGN_OR_RETURN(own_score_, scorer_.ScoreAll());
-    return TolerateRing(Annotate(feed_->Drain(kFinalTimeout), "draining the sample ring"),
-                        c_.plan.total_steps, *view_.reporter);
+    return loop_->Tolerate(Annotate(feed_->Drain(kFinalTimeout), "draining the sample ring"),
+                           c_.plan.total_steps);
   }
 
   absl::Status Finish(bool averaged, TrainingResult& result) override {

@@ -21,17 +21,6 @@ absl::Status CheckFinite(double loss, MetricSink& metrics) {
 
 }  // namespace
 
-absl::Status TolerateRing(const absl::Status& status, uint64_t step, Reporter& reporter) {
-  switch (status.code()) {
-    case absl::StatusCode::kUnavailable:
-    case absl::StatusCode::kDeadlineExceeded:
-      reporter.OnRingTrouble(step, status);
-      return absl::OkStatus();
-    default:
-      return status;
-  }
-}
-
 StepLoop::StepLoop(const StepLoopParts& parts)
     : parts_(parts), step_metrics_(*parts.metrics, *parts.phases) {}
 
@@ -43,8 +32,10 @@ void StepLoop::Use(BatchSource& source, SampleRing& ring, ExchangeStrategy& exch
 }
 
 absl::Status StepLoop::Tolerate(const absl::Status& ring, uint64_t step) {
-  if (absl::IsUnavailable(ring)) ring_over_ = true;
-  return TolerateRing(ring, step, *parts_.reporter);
+  if (!absl::IsUnavailable(ring) && !absl::IsDeadlineExceeded(ring)) return ring;
+  ring_over_ |= absl::IsUnavailable(ring);
+  if (!parts_.is_leaving()) parts_.reporter->OnRingTrouble(step, ring);
+  return absl::OkStatus();
 }
 
 absl::Status StepLoop::EndEpoch(uint64_t step, absl::Duration evaluation) {

@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -40,6 +41,7 @@ struct StepLoopParts {
   Clock* clock = nullptr;
   MetricSink* metrics = nullptr;
   Reporter* reporter = nullptr;
+  std::function<bool()> is_leaving = [] { return false; };  // As StepperContext::is_leaving.
   uint64_t total_steps = 0;
   uint64_t steps_per_epoch = 1;
   absl::Duration batch_deadline = absl::Seconds(60);  // how long a step waits for its batch
@@ -53,10 +55,6 @@ struct StepResult {
   absl::Span<const SampleId> samples;  // of the batch; valid until the next step
   absl::Span<const int64_t> slots;     // where they lay; likewise
 };
-
-// A neighbour that is late or gone costs the ring and not the job: it is reported and OK. Any other
-// error of the ring is returned.
-absl::Status TolerateRing(const absl::Status& status, uint64_t step, Reporter& reporter);
 
 class StepLoop {
  public:
@@ -89,9 +87,11 @@ class StepLoop {
   // DivergedError: the loss is not finite, or gradients in fp16 are not at any scale; nothing of that step has reached the exchange.
   absl::StatusOr<StepResult> Step(uint64_t step);
 
- private:
+  // A neighbour that is late or gone costs the ring and not the job: the result is OK, and it is
+  // reported unless the view is ending. Any other error of the ring is returned.
   absl::Status Tolerate(const absl::Status& ring, uint64_t step);
 
+ private:
   StepLoopParts parts_;
   // Makes the step's gradient, block by block, and gives it to the exchange.
   absl::Status Backward();

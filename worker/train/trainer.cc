@@ -137,7 +137,8 @@ absl::Status Trainer::Build() {
                                                   GG_RETURN_IF_ERROR(Requested().status());
                                                   return c_.may_finish();
                                                 },
-                                            .save_last = [this] { return SaveLast(); }}));
+                                            .save_last = [this] { return SaveLast(); },
+                                            .is_leaving = [this] { return IsLeaving(); }}));
   if (resumed() && view_.size > 1) {
     entry_ = std::make_unique<ViewEntry>(AmongAll(), *view_.standing, workload.extra_state());
   }
@@ -155,9 +156,7 @@ absl::Status Trainer::Build() {
   if (view_.spec.exchange.proportional_batches)
     exchange.weight = static_cast<double>(batch_ * view_.size) / SumOf(view_.samples);
   exchange.on_incident = [this](PartnerIncident incident) {
-    // Partners leave the view as this worker does.
-    if (const Exit asked = Requested(); !asked.ok() || asked->has_value()) return;
-    if (common_stop_.has_value() && common_stop_->is_proposed()) return;
+    if (IsLeaving()) return;
     incident.step = numbers_.PositionOf(incident.step);
     view_.reporter->OnIncident(incident);
   };
@@ -239,6 +238,12 @@ void Trainer::Suspend() {
     suspended_ = true;
   }
   LeaveView();
+}
+
+bool Trainer::IsLeaving() const {
+  const Exit asked = Requested();
+  return !asked.ok() || asked->has_value() ||
+         (common_stop_.has_value() && common_stop_->is_proposed());
 }
 
 Trainer::Exit Trainer::Requested() const {

@@ -116,6 +116,7 @@ class Trainer {
 
   // What other threads have asked for.
   Exit Requested() const;
+  bool IsLeaving() const;  // As StepperContext::is_leaving.
   absl::Status MayEvaluate() const;
 
   Exit Train();

@@ -89,6 +89,8 @@ struct StepperContext {
   std::function<absl::Status()> may_finish = nullptr;
   // Saves the checkpoint of the run's end, if one is due. For Release, if TrainingPlan::saves_last.
   std::function<absl::Status()> save_last = nullptr;
+  // Whether this worker has been told to leave the view. Its peers then leave too, which is no fault.
+  std::function<bool()> is_leaving = nullptr;
 };
 
 struct EpochShare {

@@ -213,6 +213,17 @@ TEST(StepLoop, ALostRingNeighbourIsReportedAndTrainingGoesOn) {
   }
 }
 
+TEST(StepLoop, ANeighbourThatLeavesTheViewFirstIsNotReported) {
+  StepFixture f;
+  f.world.is_leaving = true;
+  f.world.commit_status = absl::UnavailableError("worker b has left view 1");
+  StepLoop loop = f.world.MakeLoop(f.timer, f.sink, 2);
+  f.timer.Start();
+  EXPECT_TRUE(loop.Step(0).ok());
+  EXPECT_TRUE(loop.ring_over());
+  EXPECT_THAT(f.world.reporter.troubles, ::testing::IsEmpty());
+}
+
 TEST(StepLoop, AMistakeOfTheLoopItselfIsNotTolerated) {
   StepFixture f;
   f.world.commit_status = absl::InvalidArgumentError("slot 7 does not exist");

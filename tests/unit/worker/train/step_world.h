@@ -135,6 +135,7 @@ class FakeWorld : public BatchSource,
     parts.clock = &clock;
     parts.metrics = &metrics;
     parts.reporter = &reporter;
+    parts.is_leaving = [this] { return is_leaving; };
     parts.total_steps = total;
     parts.steps_per_epoch = steps_per_epoch;
     return StepLoop(parts);
@@ -142,6 +143,7 @@ class FakeWorld : public BatchSource,
 
   FakeClock& clock;
   PhaseTimer* phases = nullptr;
+  bool is_leaving = false;
   std::vector<float> x = {1, 2};
   std::vector<int32_t> labels = {0, 1};
   std::vector<int64_t> slots = {5, 9};
