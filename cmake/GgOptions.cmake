@@ -40,6 +40,11 @@ if(DEFINED ENV{CONDA_PREFIX})
     list(APPEND CMAKE_IGNORE_PREFIX_PATH "${conda}")
   endif()
 endif()
+# CMake also searches its own prefix. One from conda-forge has the libraries that CMake itself needs, such as curl.
+file(REAL_PATH "${CMAKE_ROOT}/../.." cmake_prefix)
+if(EXISTS "${cmake_prefix}/conda-meta" AND NOT GG_IN_CONDA)
+  list(APPEND CMAKE_IGNORE_PREFIX_PATH "${cmake_prefix}")
+endif()
 
 # A compilation takes up to 2 GiB, and pip starts as many as there are CPUs.
 cmake_host_system_information(RESULT mebibytes QUERY TOTAL_PHYSICAL_MEMORY)
