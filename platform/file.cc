@@ -17,6 +17,7 @@
 #include "core/descriptor.h"
 #include "core/fail_points.h"
 #include "core/status.h"
+#include "platform/host.h"
 
 namespace gg::platform {
 namespace {
@@ -100,9 +101,10 @@ absl::StatusOr<Beside> OpenBeside(const std::string& path, unsigned int mode) {
     return absl::InvalidArgumentError(
         absl::StrCat(path, ": exists and is not a regular file, choose another name"));
   }
-  std::string beside = absl::StrCat(path, ".", getpid(), ".tmp");
-  const int file =
-      open(beside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, mode);
+  // A process id would not be unique: containers on one volume share theirs.
+  std::string beside =
+      absl::StrCat(path, ".", absl::Hex(static_cast<uint32_t>(UniqueBits())), ".tmp");
+  const int file = open(beside.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
   if (file < 0) return Failed(path, "cannot be written", errno);
   return Beside{std::move(beside), file};
 }

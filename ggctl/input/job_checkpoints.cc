@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "ggctl/input/job_checkpoints.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <filesystem>
 #include <system_error>
@@ -24,6 +22,7 @@
 #include "model/safetensors/weights.h"
 #include "model/zoo/zoo.h"
 #include "platform/file.h"
+#include "platform/host.h"
 #include "worker/checkpoint/store.h"
 #include "worker/data/sample_decoder.h"
 
@@ -183,7 +182,7 @@ absl::StatusOr<std::string> CopyCheckpoint(const FoundCheckpoint& found,
   }
   GG_RETURN_IF_ERROR(platform::MakeFolder(folder));
   FoundCheckpoint copy = found;
-  copy.folder = absl::StrCat(place, ".", getpid(), ".tmp");
+  copy.folder = absl::StrCat(place, ".", absl::Hex(UniqueBits()), ".tmp");
   absl::Status status = CopyFiles(found, copy);
   if (status.ok()) status = MoveFiles(copy.folder, place);
   fs::remove_all(copy.folder, ignored);

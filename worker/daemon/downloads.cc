@@ -87,8 +87,10 @@ absl::Status InstallArchive(const FileClientOptions& options, const std::string&
 
 absl::Status MarkJobStart(const std::string& job_directory) {
   const fs::path mark = fs::path(job_directory) / kInstalledMark;
-  if (std::error_code ignored; fs::exists(mark, ignored)) return absl::OkStatus();
   GG_RETURN_IF_ERROR(platform::MakeFolder(mark.parent_path()));
+  // Workers on one disk must find one mark.
+  GG_ASSIGN_OR_RETURN(const auto lock, FileLock::Take(mark, absl::Minutes(1)));
+  if (std::error_code ignored; fs::exists(mark, ignored)) return absl::OkStatus();
   return platform::FillFile(mark, 0600, [](platform::AppendToFile) { return absl::OkStatus(); });
 }
 

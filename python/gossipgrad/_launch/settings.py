@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import json
 import os
+import secrets
 import shlex
 import sys
 import time
@@ -52,7 +53,7 @@ def keeping_arguments() -> list[str]:
     """Returns the options of `ggctl submit` for a coordinator that ends with its job, and so can keep nothing."""
     if not os.access(".", os.W_OK):
         return ["--no-keep"]
-    return ["--keep-in", time.strftime("gossipgrad-runs/%Y-%m-%d-%H%M%S-") + str(os.getpid())]
+    return ["--keep-in", time.strftime("gossipgrad-runs/%Y-%m-%d-%H%M%S-") + secrets.token_hex(3)]
 
 
 def job_spec(submit: list[str]) -> Any:

@@ -30,6 +30,18 @@ TEST(ModelFile, WhatIsWrittenIsReadAndReplacesWhatWasThere) {
   }
 }
 
+// Containers on one volume have the same process id too.
+TEST(ModelFile, TwoWritersWithOneProcessIdLeaveTheContentOfOne) {
+  const std::string path = Path("twice");
+  const absl::Status written = FillFile(path, 0600, [&](AppendToFile append) {
+    EXPECT_EQ(append("first"), absl::OkStatus());
+    EXPECT_EQ(WriteFile(path, "the other writer's"), absl::OkStatus());
+    return append(" writer's");
+  });
+  EXPECT_EQ(written, absl::OkStatus());
+  EXPECT_EQ(ReadFile(path, 100).value(), "first writer's");
+}
+
 TEST(ModelFile, LargerFilesThanAskedForAreRefused) {
   ASSERT_TRUE(WriteFile(Path("ten"), "0123456789").ok());
   EXPECT_TRUE(ReadFile(Path("ten"), 10).ok());

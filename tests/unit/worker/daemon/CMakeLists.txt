@@ -9,5 +9,6 @@ gg_test(worker_daemon_test
 gg_use_nvml_on_host(worker_daemon_test)
 gg_test(worker_daemon_environment_test SRCS environment_test.cc
         DEPS kernels kernels/registry platform worker/daemon ENV OMP_PROC_BIND=close LABELS unit)
+gg_test(worker_daemon_downloads_test SRCS downloads_test.cc DEPS worker/daemon LABELS unit)
 gg_test(worker_daemon_log_test SRCS log_reader_test.cc
         DEPS core proto telemetry worker/daemon ABSL strings time LABELS unit)
