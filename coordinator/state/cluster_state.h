@@ -74,7 +74,7 @@ struct Worker {
   absl::Time last_heartbeat = absl::InfinitePast();
   absl::Time last_report = absl::InfinitePast();  // about its job; a heartbeat is none
   std::string job_id;                             // "" = idle
-  // It is lost to its job unless it has come back by then, or, on a new stream, has spoken of the job.
+  // It is lost to its job unless it has come back with the job by then, or has finished.
   absl::Time due = absl::InfiniteFuture();
   // The same for an absent worker that its partners do not reach either.
   absl::Time due_if_missed = absl::InfiniteFuture();

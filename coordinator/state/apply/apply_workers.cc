@@ -143,9 +143,7 @@ void WorkerApplier::operator()(const event::WorkerHeard& e) const {
   if (worker == state->workers.end()) return;
   worker->second.last_heartbeat = e.time;
   NoteHeard(worker->second, state);
-  if (!e.of_job) return;
-  worker->second.last_report = e.time;
-  worker->second.due = absl::InfiniteFuture();
+  if (e.of_job) worker->second.last_report = e.time;
 }
 
 void WorkerApplier::operator()(const event::LeasesExtended& e) const {
