@@ -201,8 +201,10 @@ class ClusterTest(unittest.TestCase):
         return path
 
     def long_job(self):
-        """Trains for far longer than any test waits."""
-        return self.job("long", samples=200000, epochs=1000)
+        """Trains for far longer than any test waits. Under a sanitizer on busy cores, its data take half a minute or more."""
+        path = self.job("long", samples=200000, epochs=1000)
+        path.write_text(path.read_text().replace("max: 1", f"max: 1, start_timeout_seconds: {60 * PATIENCE}"))
+        return path
 
     def result(self, *arguments, seconds=120, **options):
         """The JSON of a run that must succeed."""

@@ -74,6 +74,12 @@ class Daemons(Cluster):
             self.close()
             raise
 
+    def __exit__(self, failure, *_):
+        log = self.log_of(self.coordinator_name)
+        if failure is not None and log.exists():
+            print("The coordinator's log ends with:", *log.read_text().splitlines()[-20:], sep="\n", file=sys.stderr)
+        self.close()
+
     def close(self):
         super().close()
         self.folder.cleanup()
