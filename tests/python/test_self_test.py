@@ -31,7 +31,8 @@ def verdict_of(kind):
     ("kind", "backend"),
     [("cpu", "gloo"), pytest.param("cuda", "gloo", marks=gpu(1)), pytest.param("cuda", "nccl", marks=gpu(4))],
 )
-def test_jobs_and_ggrun_agree_with_torch_and_the_codec_is_timed(kind, backend):
+def test_jobs_and_ggrun_agree_with_torch_and_the_codec_is_timed(kind, backend, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
     verdict = verdict_of(kind)
     print(verdict)
     assert verdict["result"] == "passed"
@@ -41,6 +42,7 @@ def test_jobs_and_ggrun_agree_with_torch_and_the_codec_is_timed(kind, backend):
     for sides in (details["ggrun DDP"], details["ggrun FSDP"]):
         assert sides["ggrun"]["backend"] == backend
         assert sides["ggrun"]["loss"] != sides["torch"]["loss"]
+    assert not (tmp_path / "gossipgrad-runs").exists()
 
 
 @pytest.mark.long

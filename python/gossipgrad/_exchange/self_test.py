@@ -93,7 +93,8 @@ def _compare_jobs(kind: str, deadline: float, details: dict[str, Any]) -> str:
         try:
             with tempfile.TemporaryDirectory() as directory:
                 script = [sys.executable, "-m", f"{__package__}.self_test", kind, dtype, str(_WIDTHS[kind]), directory]
-                ggctl("local", "run", "--workers", "2", *sets, "--", *script, seconds=int(deadline - time.monotonic()))
+                run = ["local", "run", "--workers", "2", "--no-keep", *sets]
+                ggctl(*run, "--", *script, seconds=int(deadline - time.monotonic()))
                 found = details[name] = json.loads(Path(directory, "result.json").read_text())
             if not (found["error"] < _MAX_ERROR[dtype] and found["spread"] < _MAX_SPREAD):
                 raise Error(f"the model is {found['error']:.2g} from DDP's, and {found['spread']:.2g} from a replica")
