@@ -26,7 +26,7 @@ BUSY_MACHINE = {
     "script.step_timeout_seconds": 120,
 }
 START_SECONDS = 300
-SECONDS_PER_PROGRAM = 60
+SECONDS_PER_REPLICA = 10  # for each worker of each program, while other jobs share the cores
 
 
 @dataclasses.dataclass
@@ -94,7 +94,7 @@ def _run_job(programs, directory, settings):
     options = ["--workers", programs[0].workers, "-o", "json", *sets(**(BUSY_MACHINE | settings))]
     run = Run("local", "run", *options, "--", sys.executable, SCRIPT, directory)
     try:
-        code = run.finish(START_SECONDS + SECONDS_PER_PROGRAM * len(programs))
+        code = run.finish(START_SECONDS + SECONDS_PER_REPLICA * sum(program.workers for program in programs))
         log = run.stderr()
         (directory / "job.log").write_text(log)
         if code == 0:
