@@ -37,7 +37,10 @@ def confine() -> None:
                 with contextlib.suppress(OSError):
                     listener = socket.create_server((str(address), given["port"]), family=family)
                     kwargs["master_listen_fd"] = listener.detach()
-            return store_class(*args, **kwargs)
+            try:
+                return store_class(*args, **kwargs)
+            except NotImplementedError:  # In older releases of torch, only the server without libuv takes a socket.
+                return store_class(*args, **{**kwargs, "use_libuv": False})
 
         module.TCPStore = make_store
 
